@@ -9,7 +9,6 @@ pub mod footprint;
 pub mod hash;
 pub mod hidden_barriers;
 pub mod input;
-pub(crate) mod known_code;
 pub mod linked_files;
 pub mod output_files;
 pub mod site_index;

@@ -25,6 +25,7 @@ use crate::store::{Notes, Store, Subject};
 use collector::Collector;
 use continuation::Continuation;
 use deadheat_confirm::Program;
+use deadheat_confirm::stage::in_place;
 use deadheat_report::completeness::InputCoverage;
 use deadheat_report::document;
 use deadheat_report::document::Report;
@@ -168,7 +169,9 @@ impl<'a> Session<'a> {
             ..self.options.clone()
         };
         let input = options.input_with_outputs(&task.program);
-        let hunt = self.continue_hunt(task.program, &options, input.as_ref().ok());
+        let hunt = trusted(&options, |options| {
+            self.continue_hunt(task.program.clone(), options, input.as_ref().ok())
+        });
         if let Some(share) = options.budget {
             match &hunt {
                 Ok(hunt) => self.shares.record(
@@ -307,6 +310,23 @@ impl<'a> Session<'a> {
             handed_on: HandedOn::default(),
         }
     }
+}
+
+/// Does some work. If a run in place has turned out to differ from a fresh process meanwhile, it is done again without stored results.
+fn trusted(options: &Options, work: impl Fn(&Options) -> Result<Hunt, HuntError>) -> Result<Hunt, HuntError> {
+    let was_trusted = in_place::difference().is_none();
+    let hunt = work(options);
+    let Some(part) = in_place::difference().filter(|_| was_trusted) else {
+        return hunt;
+    };
+    let notice = Notice::InPlaceDiffered(part);
+    Progress::new(options.quiet).print(&format!("deadheat: {notice}"));
+    let mut hunt = work(&Options {
+        reuse: false,
+        ..options.clone()
+    })?;
+    hunt.report.notices.push(notice);
+    Ok(hunt)
 }
 
 /// The notice of a cache that cannot be written. A store reports that by itself, also for the cache inside it.

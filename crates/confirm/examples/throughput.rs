@@ -1,7 +1,7 @@
-//! How many runs a second: `throughput RUNS alone|served|exchanged PROGRAM ARGS` makes runs of a program under random schedules,
+//! How many runs a second: `throughput RUNS alone|served|in-place PROGRAM ARGS` makes runs of a program under random schedules,
 //! with locks watched, one after the other, and prints runs in a second of time and in a second of processor time (the
 //! tool's, the program's and the kernel's for both), and the microseconds of that for each switch. `alone` starts each run by itself, `served` has a server fork them,
-//! `exchanged` has the runs switch in user space, too.
+//! and `in-place` has a worker make them.
 
 use deadheat_confirm::{Program, Stage, StageOptions};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
@@ -9,7 +9,7 @@ use std::time::Instant;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut words = std::env::args_os().skip(1);
-    let usage = "usage: throughput RUNS alone|served|exchanged PROGRAM ARGS";
+    let usage = "usage: throughput RUNS alone|served|in-place PROGRAM ARGS";
     let runs: u64 = words.next().and_then(|n| n.to_str()?.parse().ok()).ok_or(usage)?;
     let way = words.next().ok_or(usage)?;
     let served = way != "alone";
@@ -20,9 +20,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     if served {
         stage.serve(&ordinary);
     }
-    if way == "exchanged" {
-        let program = ordinary.modules.first().ok_or("the program tells of no module")?;
-        stage.exchange_threads(program.path.clone());
+    if way != "in-place" {
+        stage.keep_kernel_threads();
     }
     let mut switches = 0;
     let (begun, used) = (Instant::now(), processor_time()?);

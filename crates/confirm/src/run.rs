@@ -3,6 +3,7 @@
 pub(crate) mod asleep;
 pub mod client;
 pub(crate) mod command;
+pub mod comparison;
 pub(crate) mod fresh_overlays;
 pub mod harness;
 pub mod isolation;
@@ -14,6 +15,7 @@ pub(crate) mod output;
 pub mod per_file;
 pub(crate) mod plans;
 pub mod pool;
+pub(crate) mod prepared;
 pub(crate) mod processes;
 pub mod program;
 pub mod records;
@@ -23,6 +25,7 @@ pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;
 pub(crate) mod watch;
+pub(crate) mod worker;
 pub(crate) mod working_copy;
 
 use crate::run::client::ClientEnd;
@@ -89,6 +92,9 @@ pub enum RunError {
     /// The run reached the limit of its account, and has no result.
     #[error("a run was cut at the limit of its cost")]
     Cut(Box<Records>),
+    /// The checking mode of runs in place has found a fault.
+    #[error("a run in place differs from one in a fresh process in {0}")]
+    InPlace(String),
     /// The runtime refused.
     #[error("deadheat's runtime could not control the program: {0}")]
     Refused(String),

@@ -8,12 +8,12 @@ mod checkpoints;
 mod debugger;
 mod executor;
 mod host;
+pub mod in_place;
 mod judging;
 mod place;
 mod scenarios;
 mod serving;
 mod shared_files;
-mod switching;
 mod traced;
 pub mod usage;
 mod watching;
@@ -23,7 +23,6 @@ pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
 pub use executor::{Account, Executor};
 pub use host::Host;
-use place::Prepared;
 pub use scenarios::{Executed, GeneratedTest};
 use serving::Serving;
 use shared_files::SharedFiles;
@@ -34,11 +33,13 @@ use crate::outcome::misuse::Sightings;
 use crate::outcome::ordinary_ends::OrdinaryEnds;
 use crate::run::asleep::Sleep;
 use crate::run::client::{Client, Peer, Place};
+use crate::run::command::Shape;
 use crate::run::harness::Harness;
 use crate::run::isolation::Isolation;
 use crate::run::network;
 use crate::run::oracle::Oracle;
 use crate::run::output::{Growing, Output};
+use crate::run::prepared::Prepared;
 use crate::run::program::Program;
 use crate::run::records::Records;
 use crate::run::scratch::{Input, Scratch};
@@ -119,10 +120,10 @@ pub struct Stage {
     longest_micros: AtomicU64,
     shared_files: SharedFiles,
     stdin: Input,
-    /// [`Plan::exchanges`] of the runs.
-    exchanges: Option<String>,
-    /// Where threads are exchanged on trial: whether all code of the file at a path is known.
-    is_known: Option<fn(&str) -> bool>,
+    /// No other stage of this process has this number.
+    number: u64,
+    /// That of its command in a controlled run.
+    shape: OnceLock<Shape>,
     serving: Arc<Serving>,
     /// Before `scratch`, so that none outlives its directory. They have read the standard input, so only the tests of one pytest command share them.
     checkpoints: Arc<Checkpoints>,
@@ -146,12 +147,16 @@ type Shared = (Arc<Host>, Arc<Serving>, Arc<Mutex<Vec<Module>>>);
 /// Where a run may begin.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Begin {
-    /// At the start of the program, as a replay does.
+    /// At the start of the program, in a process of its own with kernel threads, as a replay does.
+    Fresh,
+    /// At the start of the program.
     FromScratch,
     /// At the end of its single-threaded start-up, if there is a checkpoint. Uses of freed blocks at targets before
     /// that are not recorded; every run makes them.
     Anywhere,
 }
+
+static STAGES: AtomicU64 = AtomicU64::new(1);
 
 /// Exit status of a runtime that refuses to go on.
 const REFUSED: i32 = 70;
@@ -204,8 +209,8 @@ impl Stage {
             first_stopped: OnceLock::new(),
             longest_micros: AtomicU64::new(0),
             shared_files: SharedFiles::default(),
-            exchanges: None,
-            is_known: None,
+            number: STAGES.fetch_add(1, Ordering::Relaxed),
+            shape: OnceLock::new(),
             serving,
             checkpoints: Arc::default(),
             host,
@@ -231,7 +236,6 @@ impl Stage {
         } else {
             Arc::default()
         };
-        let exchanges = self.exchanges.clone().filter(|_| program.file == self.program.file);
         let shared = (self.host.clone(), serving, self.modules.clone());
         let stage = Stage::of(
             program,
@@ -242,8 +246,6 @@ impl Stage {
         )?;
         stage.set_deadline(self.deadline());
         Ok(Stage {
-            exchanges,
-            is_known: self.is_known,
             shared_files: self.shared_files.for_another_input(),
             ..stage
         })
@@ -345,13 +347,18 @@ impl Stage {
         Ok(run)
     }
 
-    fn controlled(&self, plan: &Plan, given: &Plan, begin: Begin) -> Result<Run, RunError> {
-        let forked = match begin {
+    /// Makes the run in place or from a checkpoint, if that is possible.
+    fn after_start_up(&self, given: &Plan, begin: Begin) -> Result<Option<Run>, RunError> {
+        match self.by_worker(given, begin)? {
+            Some(run) => Ok(Some(run)),
             // A pytest test begins only after the collection, which takes a hundred times as long.
-            Begin::FromScratch if self.program.python_test().is_none() => None,
-            _ => self.by_checkpoint(given)?,
-        };
-        let mut run = match forked {
+            None if begin != Begin::Anywhere && self.program.python_test().is_none() => Ok(None),
+            None => self.by_checkpoint(given, false),
+        }
+    }
+
+    fn controlled(&self, plan: &Plan, given: &Plan, begin: Begin) -> Result<Run, RunError> {
+        let mut run = match self.after_start_up(given, begin)? {
             Some(run) => {
                 self.runs.fetch_add(1, Ordering::Relaxed);
                 run
@@ -360,12 +367,6 @@ impl Stage {
                 .start(Some(given))
                 .inspect(|run| self.checkpoints.note_fresh(given, run))?,
         };
-        if self.fails_trial(given, &run) {
-            // How often this happens depends on the order of tests, so the run does not count.
-            self.runs.fetch_sub(1, Ordering::Relaxed);
-            let exchanges = None;
-            return self.controlled(plan, &Plan { exchanges, ..given.clone() }, begin);
-        }
         self.judge_scenario(&mut run, &given.values);
         let micros = run.elapsed.as_micros() as u64;
         if !matches!(run.end, End::Stopped(_)) {
@@ -430,7 +431,6 @@ impl Stage {
         }
         plan.follow &= self.options.follow;
         plan.extension.third.hashes_written_files = self.harness.as_ref().is_some_and(|harness| harness.are_files_read);
-        plan.exchanges = self.exchanges.clone().filter(|_| !self.has_failed_trial());
         plan
     }
 
@@ -460,10 +460,7 @@ impl Stage {
             }
             None => None,
         };
-        let (mut stdout, mut stderr) = (
-            Growing::new(duplicate(&place.stdout)?),
-            Growing::new(duplicate(&place.stderr)?),
-        );
+        let [mut stdout, mut stderr] = place.outputs();
         // Whom a client talks to may well sleep until it does.
         let sleep = (plan.is_none() && peer.is_none()).then(Sleep::default);
         let watched = self.watch(&mut child, begun, &mut peer, sleep, || {
@@ -491,7 +488,7 @@ impl Stage {
         plan: Option<&Plan>,
         mut end: End,
         elapsed: Duration,
-        [stdout, stderr]: [Growing; 2],
+        [stdout, stderr]: [Growing<'_>; 2],
     ) -> Result<Run, RunError> {
         if end == End::Stopped(StopReason::TimeLimit) && !self.past_deadline() {
             self.limit_ms.fetch_min(self.limit_after_stop_ms.load(Ordering::Relaxed), Ordering::Relaxed);

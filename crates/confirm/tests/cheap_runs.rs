@@ -135,7 +135,9 @@ impl Built {
         let mut program = Program::find(self.0.join("program").as_os_str(), Vec::new()).unwrap();
         program.directory.clone_from(&self.0);
         program.stdin = b"xyz".to_vec();
-        Stage::new(program, StageOptions::default()).unwrap()
+        Stage::new(program, StageOptions::default())
+            .inspect(Stage::keep_kernel_threads)
+            .unwrap()
     }
 
     /// A stage that starts each run by itself and one that forks; `None`, and the test is skipped, if runs have no files
@@ -181,7 +183,7 @@ impl Drop for Built {
 }
 
 /// All that is known of a run, but for process ids and what it took.
-fn observable(run: &Run) -> String {
+pub(crate) fn observable(run: &Run) -> String {
     let mut records = run.records.clone();
     let named = records.processes.iter_mut().flat_map(|process| process.objects.drain());
     let mut objects: Vec<String> = named.map(|object| format!("{object:?}")).collect();
@@ -211,11 +213,11 @@ fn same(stages: &[Stage; 2], mode: Mode, policy: Policy) -> Run {
     alone
 }
 
-fn random(seed: u64) -> Policy {
+pub(crate) fn random(seed: u64) -> Policy {
     Policy::Random { seed, switch: 300 }
 }
 
-fn directed(seed: u64, last: Option<ThreadId>) -> Policy {
+pub(crate) fn directed(seed: u64, last: Option<ThreadId>) -> Policy {
     Policy::RaceDirected {
         seed,
         switch: 200,
@@ -227,7 +229,7 @@ fn directed(seed: u64, last: Option<ThreadId>) -> Policy {
 }
 
 /// The targets of each pair that detection finds; `run` makes a run in a mode.
-fn detect(reads_from: bool, run: impl Fn(Mode) -> Run) -> Vec<Targets> {
+pub(crate) fn detect(reads_from: bool, run: impl Fn(Mode) -> Run) -> Vec<Targets> {
     let per_signature = 16;
     let flagged = run(match reads_from {
         true => Mode::ReadsFromGranules { per_signature },

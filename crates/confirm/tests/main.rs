@@ -1,6 +1,7 @@
 //! The integration tests of runs and their records.
 
 mod cheap_runs;
+mod in_place;
 mod repeated_loads;
 mod serving;
 

@@ -142,7 +142,9 @@ impl Place {
 
     fn stage(&self, source: &str, stdin: &[u8]) -> Stage {
         let stdin = stdin.to_vec();
-        Stage::new(Program { stdin, ..self.build(source) }, StageOptions::default()).expect("a stage")
+        Stage::new(Program { stdin, ..self.build(source) }, StageOptions::default())
+            .inspect(Stage::keep_kernel_threads)
+            .expect("a stage")
     }
 
     fn compile(&self, arguments: &[&str]) {
@@ -355,7 +357,7 @@ fn stages(program: &Program, host: &Arc<Host>) -> [Stage; 2] {
             host,
             ..StageOptions::default()
         };
-        Stage::new(program.clone(), options).expect("a stage")
+        Stage::new(program.clone(), options).inspect(Stage::keep_kernel_threads).expect("a stage")
     })
 }
 
@@ -461,25 +463,6 @@ fn a_forked_run_starts_processes_as_one_that_was_started_alone() {
         });
         assert_eq!(alone, served, "{way}");
         assert_eq!(stages[1].served(), 1, "{way}");
-    }
-}
-
-#[test]
-fn a_run_that_should_not_have_exchanged_threads_is_made_again_and_counts_once() {
-    let place = Place::new("trial");
-    let source = r#"
-#include <dlfcn.h>
-int main(int argc, char **argv) { return argv[1][0] == 'l' && !dlopen("./unknown.so", RTLD_NOW); }
-"#;
-    let built = place.build(source);
-    place.compile(&["-shared", "-fPIC", "-o", "unknown.so"]);
-    let host = Arc::new(Host::default());
-    for (argument, forks) in [("none", 1), ("load", 2), ("load", 1)] {
-        let args = vec![argument.into()];
-        let [_, mut stage] = stages(&Program { args, ..built.clone() }, &host);
-        stage.try_exchanging_threads(|path| !path.ends_with("unknown.so"));
-        assert_eq!(stage.executor().run(&detection()).expect("a run").end, End::Exit(0));
-        assert_eq!((stage.runs(), stage.served()), (1, forks), "{argument}");
     }
 }
 

@@ -16,6 +16,7 @@ mod generated_cxx;
 mod generated_rust;
 mod html;
 mod hunting;
+mod in_place;
 mod libraries;
 mod limits;
 mod linking;

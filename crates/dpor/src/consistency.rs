@@ -130,7 +130,7 @@ fn is_atomic(index: &Index<'_>) -> bool {
 
 /// No access happens before one that is earlier by coherence.
 fn is_coherent(index: &Index<'_>, clocks: &Clocks) -> bool {
-    index.writes.iter().zip(&index.reads).all(|(writes, reads)| {
+    index.writes.iter().zip(index.reads.iter()).all(|(writes, reads)| {
         let mut accesses: Vec<Id> = writes.iter().chain(reads).copied().collect();
         accesses.sort_by_key(|id| index.graph.place(*id));
         let mut known = vec![0; index.threads.len()];
@@ -206,7 +206,7 @@ fn has_total_order(index: &Index<'_>, clocks: &Clocks, work: &mut u64) -> bool {
 /// Only a load may pass a store of its thread, and all threads see the same order of stores.
 fn is_tso(index: &Index<'_>) -> bool {
     let (graph, mut edges) = (index.graph, Vec::new());
-    for nodes in &index.threads {
+    for nodes in index.threads.iter() {
         let (mut last_store, mut last_other) = (None, nodes.first().and_then(|id| index.previous[*id as usize]));
         for &id in nodes {
             let may_pass = match &graph[id].kind {
@@ -225,7 +225,7 @@ fn is_tso(index: &Index<'_>) -> bool {
             });
         }
     }
-    for (location, writes) in (0..).zip(&index.writes) {
+    for (location, writes) in (0..).zip(index.writes.iter()) {
         let sources = [None].into_iter().chain(writes.iter().copied().map(Some));
         for (source, &next) in sources.zip(writes) {
             edges.extend(

@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 /// Beyond this many bytes the search goes depth first, which adds few graphs.
 const MAX_BYTES: usize = 32 << 20;
 
+/// About what an encoded node takes.
+const BYTES_PER_NODE: usize = 20;
+
 /// A graph that waits for its run. It shares nothing with others, so it can be stored or given to a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Branch {
@@ -28,7 +31,8 @@ pub(crate) struct Branch {
 impl Branch {
     pub fn of(graph: &Graph) -> Branch {
         Branch {
-            bytes: postcard::to_stdvec(graph).unwrap_or_default(),
+            bytes: postcard::to_extend(graph, Vec::with_capacity(BYTES_PER_NODE * graph.nodes.len()))
+                .unwrap_or_default(),
             ..Branch::default()
         }
     }

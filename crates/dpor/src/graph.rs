@@ -232,13 +232,16 @@ impl Graph {
 
     /// The reads that may write, and whose write part is missing.
     pub fn incomplete(&self) -> Vec<Id> {
-        let mut last = Vec::new();
+        let mut last = Vec::with_capacity(8);
         for (id, node) in (0..).zip(&self.nodes) {
-            last.resize(last.len().max(node.thread as usize + 1), None);
-            let is_open = |read: &Read| matches!(read.outcome, Outcome::Writes | Outcome::Unknown);
-            last[node.thread as usize] = node.read().is_some_and(is_open).then_some(id);
+            if node.thread as usize >= last.len() {
+                last.resize(node.thread as usize + 1, Id::MAX);
+            }
+            last[node.thread as usize] = id;
         }
-        last.into_iter().flatten().collect()
+        let is_open = |read: &Read| matches!(read.outcome, Outcome::Writes | Outcome::Unknown);
+        last.retain(|id| self.nodes.get(*id as usize).and_then(Node::read).is_some_and(is_open));
+        last
     }
 
     /// Whether the write after the source of this read belongs to a read-modify-write. The read can then have no write part.
@@ -254,8 +257,11 @@ impl Graph {
 
     /// The graph of the nodes up to and including this one.
     pub fn until(&self, last: Id) -> Graph {
+        // There is room for the write part of a read.
+        let mut nodes = Vec::with_capacity(last as usize + 2);
+        nodes.extend_from_slice(&self.nodes[..=last as usize]);
         Graph {
-            nodes: self.nodes[..=last as usize].to_vec(),
+            nodes,
             initial: self.initial.clone(),
         }
     }

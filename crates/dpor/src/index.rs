@@ -1,20 +1,23 @@
 //! Look-up tables for one graph.
 
 use crate::graph::{Graph, Id, Kind, Outcome};
+use crate::lists::{Lists, NO_LIST};
 use deadheat_model::execution::{CountChange, Timing};
 
 pub struct Index<'a> {
     pub graph: &'a Graph,
     /// The nodes of each thread.
-    pub threads: Vec<Vec<Id>>,
+    pub threads: Lists,
     /// The position of each node in its thread.
     pub positions: Vec<u32>,
     /// The node before each one: in its thread, or the creation of its thread.
     pub previous: Vec<Option<Id>>,
     /// The writes of each location, in modification order.
-    pub writes: Vec<Vec<Id>>,
+    pub writes: Lists,
     /// The reads of each location that are executed, by the rank of their source.
-    pub reads: Vec<Vec<Id>>,
+    pub reads: Lists,
+    /// See [`Graph::place`]; 0 for a node without one.
+    pub places: Vec<u32>,
     /// The changes of reference counts, by location.
     counts: Vec<(u32, Id)>,
     /// For a follower, the scheduled node that it belongs to. For that node, its last follower. Otherwise the node itself.
@@ -24,51 +27,54 @@ pub struct Index<'a> {
 impl<'a> Index<'a> {
     pub fn of(graph: &'a Graph) -> Index<'a> {
         let (locations, len) = (graph.initial.len(), graph.nodes.len());
-        let threads = graph.nodes.iter().map(|node| match node.kind {
-            Kind::Create(child) => child.max(node.thread),
-            _ => node.thread,
-        });
-        let threads = threads.max().unwrap_or(0) as usize + 1;
-        let mut index = Index {
-            graph,
-            threads: vec![Vec::new(); threads],
-            positions: Vec::with_capacity(len),
-            previous: Vec::with_capacity(len),
-            writes: vec![Vec::new(); locations],
-            reads: vec![Vec::new(); locations],
-            counts: Vec::new(),
-            partners: graph.ids().collect(),
-        };
-        let (mut last, mut leaders) = (vec![None; threads], vec![None; threads]);
-        let mut places = Vec::with_capacity(len);
+        let (mut positions, mut previous, mut places) = (vec![0; len], vec![None; len], vec![0; len]);
+        let (mut partners, mut counts) = (Vec::from_iter(graph.ids()), Vec::new());
+        // Each node's thread, and the location that it reads and writes.
+        let mut lists = vec![[NO_LIST; 3]; len];
+        // Each thread's count of nodes, its last node and its last scheduled one.
+        let mut threads: Vec<(u32, Option<Id>, Option<Id>)> = Vec::with_capacity(8);
+        threads.push(Default::default());
         for (id, node) in (0..).zip(&graph.nodes) {
-            let thread = node.thread as usize;
-            index.positions.push(index.threads[thread].len() as u32);
-            index.threads[thread].push(id);
-            index.previous.push(last[thread].replace(id));
-            places.push(graph.place(id).map_or(0, |(_, place)| place));
+            let (at, thread) = (id as usize, node.thread as usize);
+            let child = if let Kind::Create(child) = node.kind {
+                child as usize
+            } else {
+                0
+            };
+            if thread.max(child) >= threads.len() {
+                threads.resize(thread.max(child) + 1, Default::default());
+            }
+            let (count, last, leader) = &mut threads[thread];
+            (positions[at], previous[at], lists[at][0]) = (*count, last.replace(id), node.thread);
+            *count += 1;
+            match (node.timing, *leader) {
+                (Timing::Scheduled | Timing::Late, _) => *leader = Some(id),
+                (Timing::Follower, Some(leader)) => (partners[at], partners[leader as usize]) = (leader, id),
+                _ => {}
+            }
             match &node.kind {
-                Kind::Read(read) if read.outcome != Outcome::Blocked => index.reads[read.location as usize].push(id),
-                Kind::Write(write) => index.writes[write.location as usize].push(id),
-                Kind::Create(child) => last[*child as usize] = Some(id),
-                Kind::Count(location, _) => index.counts.push((*location, id)),
-                _ => {}
-            }
-            match (node.timing, leaders[thread]) {
-                (Timing::Scheduled | Timing::Late, _) => leaders[thread] = Some(id),
-                (Timing::Follower, Some(leader)) => {
-                    index.partners[id as usize] = leader;
-                    index.partners[leader as usize] = id;
+                Kind::Read(read) if read.outcome != Outcome::Blocked => {
+                    (lists[at][1], places[at]) = (read.location, graph.rank(read.source) + 1)
                 }
+                Kind::Write(write) => (lists[at][2], places[at]) = (write.location, write.rank),
+                Kind::Create(_) => threads[child].1 = Some(id),
+                Kind::Count(location, _) => counts.push((*location, id)),
                 _ => {}
             }
         }
-        // Most accesses are in order already, and a comparison is cheaper here than in the graph.
-        for accesses in index.writes.iter_mut().chain(&mut index.reads) {
-            accesses.sort_by_key(|id| places[*id as usize]);
+        counts.sort_unstable();
+        let group = |count: usize, by: usize| Lists::new(count, lists.iter().map(move |lists| lists[by]));
+        Index {
+            graph,
+            threads: group(threads.len(), 0),
+            reads: group(locations, 1).sorted(&places),
+            writes: group(locations, 2).sorted(&places),
+            positions,
+            previous,
+            places,
+            counts,
+            partners,
         }
-        index.counts.sort_unstable();
-        index
     }
 
     /// The node with which this one is executed.
@@ -103,16 +109,19 @@ impl<'a> Index<'a> {
     pub fn readers(&self, location: u32, write: Option<Id>) -> &[Id] {
         let (reads, place) = (
             &self.reads[location as usize],
-            Some((location, self.graph.rank(write) + 1)),
+            write.map_or(0, |id| self.places[id as usize]) + 1,
         );
-        let first = reads.partition_point(|id| self.graph.place(*id) < place);
-        &reads[first..reads.partition_point(|id| self.graph.place(*id) <= place)]
+        let later = &reads[reads.partition_point(|id| self.places[*id as usize] < place)..];
+        &later[..later
+            .iter()
+            .take_while(|id| self.places[**id as usize] == place)
+            .count()]
     }
 
     /// The writes that are later in modification order than this rank.
     pub fn writes_after(&self, location: u32, rank: u32) -> &[Id] {
         let writes = &self.writes[location as usize];
-        &writes[writes.partition_point(|id| self.graph.rank(Some(*id)) <= rank)..]
+        &writes[writes.partition_point(|id| self.places[*id as usize] <= rank)..]
     }
 
     /// Calls `visit` with the nodes that this one reads from or waits for.

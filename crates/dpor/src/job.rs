@@ -253,7 +253,7 @@ fn is_before(index: &Index<'_>, earlier: Id, later: Id) -> bool {
 /// The keys that change a reference count which another thread accesses at the same time. Their order matters after all.
 fn observed_counts(index: &Index<'_>) -> BTreeSet<u32> {
     let mut keys = BTreeSet::new();
-    for (location, reads) in (0..).zip(&index.reads) {
+    for (location, reads) in (0..).zip(index.reads.iter()) {
         let mut accesses = reads.iter().chain(&index.writes[location as usize]);
         let are_ordered = |a: Id, b: Id| is_before(index, a, b) || is_before(index, b, a);
         if accesses.any(|access| index.counts(location).any(|count| !are_ordered(count, *access))) {

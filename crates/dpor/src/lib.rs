@@ -13,6 +13,7 @@ mod frontier;
 mod graph;
 mod index;
 mod job;
+mod lists;
 mod loops;
 mod merge;
 mod order;

@@ -126,7 +126,7 @@ pub struct Merged {
 pub fn merge(old: &Graph, log: &Log, matching: &Matching) -> Option<Merged> {
     let mut ids = Ids(vec![[None; 2]; log.events.len()]);
     // The event of each node, and whether the node is a write. A blocked read has none.
-    let mut parts: Vec<Option<(u32, bool)>> = Vec::new();
+    let mut parts: Vec<Option<(u32, bool)>> = Vec::with_capacity(2 * log.events.len());
     let mut add = |ids: &mut Ids, part: Option<(u32, bool)>| {
         if let Some((event, is_write)) = part {
             let id = Some(parts.len() as Id);
@@ -159,6 +159,7 @@ pub fn merge(old: &Graph, log: &Log, matching: &Matching) -> Option<Merged> {
         }
     }
     let mut graph = Graph::default();
+    graph.nodes.reserve(parts.len() + log.blocked.len());
     for (id, part) in (0..).zip(parts) {
         graph.nodes.push(match part {
             Some((event, is_write)) => ids.node(&log.events[event as usize], is_write)?,
@@ -259,6 +260,6 @@ fn adopt(old: &Graph, graph: &mut Graph) -> Option<()> {
             });
         }
     }
-    let is_ascending = |writes: &Vec<Id>| writes.is_sorted_by_key(|id| graph.rank(Some(*id)));
+    let is_ascending = |writes: &[Id]| writes.is_sorted_by_key(|id| graph.rank(Some(*id)));
     Index::of(old).writes.iter().all(is_ascending).then_some(())
 }

@@ -22,18 +22,27 @@ pub struct Edges {
 
 impl Edges {
     /// Builds the edges from a list of targets and edges.
-    pub fn from_list(nodes: usize, mut list: Vec<(Id, Edge)>) -> Edges {
-        list.sort_by_key(|(to, _)| *to);
+    fn from_list(nodes: usize, list: Vec<(Id, Edge)>) -> Edges {
         let mut starts = vec![0; nodes + 1];
-        list.iter().for_each(|(to, _)| starts[*to as usize + 1] += 1);
+        list.iter().for_each(|(to, _)| starts[*to as usize] += 1);
         (0..nodes).for_each(|id| starts[id + 1] += starts[id]);
-        let edges = list.into_iter().map(|(_, edge)| edge).collect();
+        let mut edges = vec![
+            Edge {
+                from: 0,
+                is_hard: false
+            };
+            list.len()
+        ];
+        for (to, edge) in list.into_iter().rev() {
+            starts[to as usize] -= 1;
+            edges[starts[to as usize] as usize] = edge;
+        }
         Edges { starts, edges }
     }
 
     /// The edges between threads. Program order is left to the sorting.
     pub fn of(index: &Index<'_>, model: MemoryModel) -> Edges {
-        let (graph, mut list) = (index.graph, Vec::new());
+        let (graph, mut list) = (index.graph, Vec::with_capacity(2 * index.positions.len()));
         let mut add = |from: Id, to: Id, is_hard: bool| {
             if graph[from].thread != graph[to].thread || from > to {
                 let to = if graph[from].thread == graph[to].thread {
@@ -55,9 +64,10 @@ impl Edges {
         for id in graph.ids() {
             index.causes(id, |cause| add(cause, id, true));
         }
-        for (location, writes) in (0..).zip(&index.writes) {
-            // The strict accesses before the previous write, back to a strict write, which has the edges from those before it.
-            let mut strict: Vec<Id> = Vec::new();
+        // The strict accesses before the previous write, back to a strict write, which has the edges from those before it.
+        let mut strict: Vec<Id> = Vec::new();
+        for (location, writes) in (0..).zip(index.writes.iter()) {
+            strict.clear();
             let sources = [None].into_iter().chain(writes.iter().copied().map(Some));
             for (source, &write) in sources.zip(writes) {
                 if source.is_some_and(is_strict) {

@@ -52,6 +52,7 @@ impl Branches<'_> {
         };
         let (clocks, nothing) = (Clocks::of(index, &order), vec![0; index.threads.len()]);
         let max_work = MIN_WORK.max(WORK_PER_NODE * graph.nodes.len() as u64);
+        let last_split = last_split_update(index);
         for id in graph.ids().skip(first.max(self.begin.0) as usize) {
             if self.work >= max_work && id > self.begin.0 {
                 self.end.get_or_insert((id, 0));
@@ -65,7 +66,8 @@ impl Branches<'_> {
             }
             match &graph[id].kind {
                 Kind::Read(read) => {
-                    self.other_sources(index, id, read, oldest_visible(index, &clocks, id, read.location))
+                    let oldest = oldest_visible(index, &clocks, id, read.location);
+                    self.other_sources(index, id, read, oldest, id > last_split)
                 }
                 Kind::Write(_) if is_update => self.revisits(index, id, 0),
                 Kind::Write(write) => {
@@ -134,7 +136,8 @@ impl Branches<'_> {
         self.revisits(&Index::of(graph), write, 0);
     }
 
-    fn other_sources(&mut self, index: &Index<'_>, id: Id, read: &Read, oldest: u32) {
+    /// `is_settled` says that all earlier read-modify-writes have their write parts before this node.
+    fn other_sources(&mut self, index: &Index<'_>, id: Id, read: &Read, oldest: u32, is_settled: bool) {
         let graph = index.graph;
         let blocked = index.previous[id as usize].and_then(|previous| graph[previous].read());
         let blocked = blocked.filter(|blocked| blocked.outcome == Outcome::Blocked);
@@ -152,6 +155,10 @@ impl Branches<'_> {
                 self.limits_stale_rounds |= other.repeat.is_some_and(|repeat| !repeat.is_wait);
             } else {
                 self.alternative(|branches| {
+                    branches.work += u64::from(id);
+                    if is_settled && is_futile(index, id, &other) {
+                        return;
+                    }
                     let mut child = graph.until(id);
                     (child[id].kind, child[id].is_fixed) = (Kind::Read(other), true);
                     branches.add(child);
@@ -201,8 +208,14 @@ impl Branches<'_> {
         reads.retain(|read| !index.contains(&prefix, *read));
         let first = first_deletable(index, &prefix, reads.iter().copied().min().unwrap_or(id), id);
         reads.sort_unstable();
+        // Another read-modify-write that has the same source must be deleted.
+        let next = index.writes_after(write.location, write.rank).first();
+        let rival = next.filter(|next| write.is_update && source_of(index, **next) == source_of(index, id));
         for revisited in reads.into_iter().filter(|read| *read >= first) {
             self.alternative(|branches| {
+                if rival.is_some_and(|rival| *rival < revisited || index.contains(&prefix, *rival)) {
+                    return;
+                }
                 let mut child = graph.until(id);
                 if let Kind::Read(read) = &mut child[revisited].kind {
                     *read = read.reading(Some(id), write.value);
@@ -260,6 +273,44 @@ impl Branches<'_> {
             }
         }
     }
+}
+
+/// The source of the read-modify-write whose write part this is.
+fn source_of(index: &Index<'_>, write: Id) -> Option<Option<Id>> {
+    index.graph[write].write().filter(|write| write.is_update)?;
+    Some(index.graph[index.previous[write as usize]?].read()?.source)
+}
+
+/// The last write part that does not directly follow its read. It is the largest id if one is missing.
+fn last_split_update(index: &Index<'_>) -> Id {
+    let graph = index.graph;
+    let is_split = |id: &Id| {
+        graph[*id].write().is_some_and(|write| write.is_update) && index.previous[*id as usize] != id.checked_sub(1)
+    };
+    match graph.incomplete().is_empty() {
+        true => graph.ids().rfind(is_split).unwrap_or(0),
+        false => Id::MAX,
+    }
+}
+
+/// Whether a node, if it were this read, would conflict with another read-modify-write and could revisit nothing. Most other sources
+/// of a lock are like that, and it shows without a copy of the graph.
+fn is_futile(index: &Index<'_>, id: Id, read: &Read) -> bool {
+    let graph = index.graph;
+    let next = index.writes_after(read.location, graph.rank(read.source)).first();
+    let is_rival = |next: &&Id| **next < id && source_of(index, **next) == Some(read.source);
+    let Some(&rival) = next.filter(is_rival).filter(|_| read.outcome == Outcome::Writes) else {
+        return false;
+    };
+    let source = read.source.map(|source| index.last_follower(source));
+    let prefix = index.prefix(index.previous[id as usize].into_iter().chain(source));
+    let is_earlier = |(nodes, len): (&[Id], &u32)| nodes[..*len as usize].last().is_none_or(|last| *last < id);
+    let reads = index.reads[read.location as usize].iter().copied();
+    let last = reads
+        .filter(|other| *other < rival && !index.contains(&prefix, *other))
+        .max();
+    index.threads.iter().zip(prefix.iter()).all(is_earlier)
+        && last.is_none_or(|last| first_deletable(index, &prefix, last, id) > last)
 }
 
 /// The kept nodes of `child`, unless one of them, other than the `changed` one, has a deleted input.

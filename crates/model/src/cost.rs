@@ -14,6 +14,8 @@ pub type Cost = u64;
 pub struct Counts {
     /// Threads, main threads included.
     pub threads: u64,
+    /// Its processes, if there are several. Such a run cannot be made in place.
+    pub processes: u64,
     /// Scheduling points.
     pub steps: u64,
     /// Thread switches.
@@ -43,15 +45,16 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 14] = [
-            (1, [1_000_000, 1_100_000]),
-            (self.threads, [70_000, 80_000]),
+        let terms: [(u64, [u64; 2]); 15] = [
+            (1, [150_000, 200_000]),
+            (self.processes, [1_000_000, 1_100_000]),
+            (self.threads, [30_000, 40_000]),
             (self.steps, [60, 200]),
-            (self.switches, [500, 1_500]),
+            (self.switches, [500, 1_000]),
             (self.back_edges, [8, 16]),
-            (self.sites, [5, 6]),
+            (self.sites / 2, [1, 1]),
             (self.atomics, [1_500, 1_500]),
-            (work.allocations, [80, 200]),
+            (work.allocations, [80, 120]),
             (work.allocated_bytes / 16, [3, 10]),
             (work.slow_checks, [3, 30]),
             (work.watched_accesses, [200, 200]),

@@ -4,7 +4,7 @@
 //! come first, and then go on only while the estimate says that it will finish. Otherwise the other half goes to runs that aim at
 //! intermediate values.
 
-use crate::effort::{BATCH, Effort, FINITE_ALLOWANCES, SAMPLE, Settings};
+use crate::effort::{Allowance, BATCH, Effort, FINITE_ALLOWANCES, SAMPLE, Settings};
 use crate::item::{Item, Observation, Scope};
 use crate::search::{Context, Search};
 use deadheat_dpor::{Bounds, Explorer, Job, Progress};
@@ -47,9 +47,9 @@ impl Search for ExhaustiveSearch {
         if progress.failed >= (SAMPLE / 2).into() {
             return Vec::new();
         }
-        // Where the analysis of a run costs as much as N runs, there are 1/N of them.
-        let analysis = self.analysis / progress.runs.max(1) / first.counts.detection_cost().max(1);
-        let runs = u64::from(allowance.runs()) / analysis.max(1);
+        // The analyses have an allowance of their own.
+        let analyses = Allowance::usual(self.analysis / progress.runs.max(1));
+        let runs = allowance.runs().min(analyses.runs()).into();
         due_jobs(explorer, settings, runs)
             .into_iter()
             .map(Item::Execute)
@@ -67,6 +67,20 @@ impl Search for ExhaustiveSearch {
 impl ExhaustiveSearch {
     pub fn progress(&self) -> Option<Progress> {
         self.explorer.as_ref().map(Explorer::progress)
+    }
+
+    /// The part of an allowance that is left to a search which can only repeat the executions under other conditions.
+    pub fn repeats(&self, allowance: Allowance) -> Allowance {
+        let is_whole = |progress: &Progress| progress.spin_loops == 0 && progress.reached == Default::default();
+        match (
+            allowance,
+            self.progress().filter(Progress::is_exhaustive).filter(is_whole),
+        ) {
+            (Allowance::Limited(runs), Some(all)) => {
+                Allowance::of((all.executions.max(2) * u64::from(BATCH)).min(runs.into()), 1)
+            }
+            _ => allowance,
+        }
     }
 
     /// Whether every execution was made.

@@ -264,7 +264,8 @@ impl Planner {
         match kind {
             Kind::Directed => edges.hand_off_allowance(settings),
             // After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
-            Kind::Random if self.exhaustive.has_made_all() => watching.scaled(MINOR_SHARE),
+            Kind::Random if self.exhaustive.has_made_all() => self.exhaustive.repeats(watching.scaled(MINOR_SHARE)),
+            Kind::FreedUses => self.exhaustive.repeats(edges.allowance(settings, edges.price.0)),
             // These runs detect. The beginning of a long run has had many of them.
             Kind::StaleReads if self.scope == Scope::Whole && self.first.is_long() => {
                 edges.allowance(settings, edges.price.0)

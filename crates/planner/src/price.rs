@@ -12,7 +12,7 @@ use deadheat_model::cost::{Cost, Counts};
 /// The cost that counts as one second of a price. A fast machine does about a million in that time, and the price must hold on others too.
 pub const SECOND: Cost = 750_000;
 /// What each threaded test adds to the price.
-pub const PER_TEST: Cost = SECOND * 2 / 5;
+pub const PER_TEST: Cost = SECOND * 3 / 20;
 /// The pool of a suite, and that of a single test which a harness has launched.
 pub const SUITE_POOL: Cost = 5 * SECOND;
 /// See [`SUITE_POOL`].

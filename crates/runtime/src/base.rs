@@ -8,6 +8,7 @@ pub mod hash;
 pub mod held;
 pub mod images;
 pub mod loaded_file;
+pub mod maps;
 pub mod not_modelled;
 pub mod objects;
 pub mod processor;

@@ -10,6 +10,7 @@
 //! - [`os`], [`sched`]: time, descriptors, signals and processes; scheduling points, waits and switches;
 //! - [`memory`]: heap blocks, stacks and mappings;
 //! - [`events`]: what the layers below the observers announce;
+//! - [`in_place`]: the emulated kernel of runs in place, and their snapshots;
 //! - [`thread`]: the records of threads, and what each waits for;
 //! - [`base`]: system calls, own memory, the plan, the record file.
 //!
@@ -33,6 +34,7 @@ mod concolic;
 mod detect;
 mod direct;
 mod events;
+mod in_place;
 mod intercept;
 mod memory;
 mod os;

@@ -11,6 +11,7 @@ pub mod unwind;
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
+use crate::base::maps;
 use crate::base::sys::sys;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -135,28 +136,12 @@ fn mapped(address: u64) -> Option<Memory> {
     if loaded_at(address).is_some() {
         return None;
     }
-    let mut found = None;
-    read_maps(|line| {
-        if let Some((low, high)) = bounds(line).filter(|(low, high)| (*low..*high).contains(&address)) {
-            // Address range, permissions, offset, device, inode, and what is left is the path.
-            let text = String::from_utf8_lossy(line);
-            let mut fields = text.splitn(6, ' ');
-            let offset = fields.nth(2).and_then(|field| u64::from_str_radix(field, 16).ok());
-            let path = fields.nth(2).unwrap_or_default().trim();
-            found = Some(Memory::Mapping {
-                start: low,
-                len: high - low,
-                path: if path.starts_with('/') {
-                    path.into()
-                } else {
-                    String::new()
-                },
-                offset: offset.unwrap_or(0),
-            });
-        }
-        found.is_none()
-    });
-    found
+    maps::at(address, |mapping| Memory::Mapping {
+        start: mapping.range.start,
+        len: mapping.range.end - mapping.range.start,
+        path: String::from_utf8_lossy(if mapping.name.starts_with(b"/") { mapping.name } else { b"" }).into(),
+        offset: mapping.offset,
+    })
 }
 
 /// The frame of a thread that holds an address of its stack, and the one below it, whose arguments may lie there.
@@ -267,118 +252,26 @@ fn ask_for_executable() -> String {
 
 /// The mapping that holds an address, empty if none does.
 pub fn mapping(address: u64) -> Range<u64> {
-    if let Some(found) = asked(address) {
-        return found;
-    }
-    let mut found = 0..0;
-    read_maps(|line| {
-        let Some((low, high)) = bounds(line) else { return true };
-        if (low..high).contains(&address) {
-            found = low..high;
-        }
-        found.is_empty()
-    });
-    found
-}
-
-/// A question about one mapping, as the kernel takes it (`struct procmap_query`).
-#[repr(C)]
-#[derive(Default)]
-struct Query {
-    size: u64,
-    flags: u64,
-    address: u64,
-    start: u64,
-    end: u64,
-    answer: [u64; 4],
-    device: [u32; 2],
-    name_sizes: [u32; 2],
-    names: [u64; 2],
-}
-
-/// `PROCMAP_QUERY`: `_IOWR('f', 17, struct procmap_query)`.
-const QUERY: usize = 3 << 30 | size_of::<Query>() << 16 | 0x66 << 8 | 17;
-
-/// The mapping that holds an address, of a kernel that answers such questions (6.11): the whole table costs more than a
-/// thread's start.
-fn asked(address: u64) -> Option<Range<u64>> {
-    let mut query = Query {
-        size: size_of::<Query>() as u64,
-        address,
-        ..Query::default()
-    };
-    // SAFETY: a path with its end, a descriptor of ours, and a structure that says its size.
-    let answered = unsafe {
-        let path = c"/proc/self/maps".as_ptr();
-        let file = sys!(libc::SYS_open, path, libc::O_RDONLY | libc::O_CLOEXEC);
-        let answered = file >= 0 && sys!(libc::SYS_ioctl, file, QUERY, &raw mut query) == 0;
-        sys!(libc::SYS_close, file);
-        answered
-    };
-    answered.then_some(query.start..query.end)
+    let known = crate::in_place::mapping(address).or_else(|| maps::asked(address));
+    known.or_else(|| maps::at(address, |mapping| mapping.range)).unwrap_or_default()
 }
 
 /// Whether `test` holds for any mapping of this process.
 pub fn any_mapping(mut test: impl FnMut(&Range<u64>) -> bool) -> bool {
     let mut any = false;
-    read_maps(|line| {
-        any |= bounds(line).is_some_and(|(low, high)| test(&(low..high)));
+    maps::each(|mapping| {
+        any |= test(&mapping.range);
         !any
     });
     any
 }
 
-/// Calls `line` with each line of `/proc/self/maps` until it says false.
-fn read_maps(mut line: impl FnMut(&[u8]) -> bool) {
-    // SAFETY: a path with its end, a buffer of ours, a descriptor of ours.
-    unsafe {
-        let file = sys!(
-            libc::SYS_open,
-            c"/proc/self/maps".as_ptr(),
-            libc::O_RDONLY | libc::O_CLOEXEC
-        );
-        if file < 0 {
-            return;
-        }
-        let mut buffer = [0u8; 4096];
-        let mut held = 0;
-        'all: loop {
-            let got = sys!(libc::SYS_read, file, buffer.as_mut_ptr().add(held), buffer.len() - held);
-            if got <= 0 {
-                break;
-            }
-            held += got as usize;
-            let mut start = 0;
-            while let Some(end) = buffer[start..held].iter().position(|&b| b == b'\n') {
-                if !line(&buffer[start..start + end]) {
-                    break 'all;
-                }
-                start += end + 1;
-            }
-            buffer.copy_within(start..held, 0);
-            held -= start;
-            if held == buffer.len() {
-                held = 0;
-            }
-        }
-        sys!(libc::SYS_close, file);
-    }
-}
-
-/// The two addresses at the start of a line of `/proc/self/maps`.
-fn bounds(line: &[u8]) -> Option<(u64, u64)> {
-    let text = core::str::from_utf8(line.get(..line.iter().position(|&b| b == b' ')?)?).ok()?;
-    let (low, high) = text.split_once('-')?;
-    Some((u64::from_str_radix(low, 16).ok()?, u64::from_str_radix(high, 16).ok()?))
-}
-
 /// Calls `mapping` with the address range of each file's mapping that this process may not write to, nor others through.
 pub fn constant_mappings(mut mapping: impl FnMut(Range<u64>)) {
-    read_maps(|line| {
-        let mut fields = line.split(|b| *b == b' ');
-        let constant = matches!(fields.nth(1), Some(b"r--p" | b"r-xp"));
-        if constant && line.contains(&b'/') {
-            bounds(line).into_iter().for_each(|(low, high)| mapping(low..high));
+    maps::each(|found| {
+        let is_constant = found.protection & !libc::PROT_EXEC == libc::PROT_READ && !found.is_shared;
+        if is_constant && found.name.contains(&b'/') {
+            mapping(found.range);
         }
         true
     });
@@ -386,19 +279,7 @@ pub fn constant_mappings(mut mapping: impl FnMut(Range<u64>)) {
 
 /// Whether the mapping that holds an address is shared with other processes. Reads the kernel's table.
 pub fn is_shared(address: u64) -> bool {
-    let mut shared = false;
-    read_maps(|line| {
-        let holds = bounds(line).is_some_and(|(low, high)| (low..high).contains(&address));
-        if holds {
-            // Address range, then permissions, of which the last says so.
-            shared = line
-                .split(|b| *b == b' ')
-                .nth(1)
-                .is_some_and(|p| p.last() == Some(&b's'));
-        }
-        !holds
-    });
-    shared
+    maps::at(address, |mapping| mapping.is_shared) == Some(true)
 }
 
 /// Up to 16 bytes of memory; fewer or none if they cannot be read.

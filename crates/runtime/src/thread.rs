@@ -12,7 +12,6 @@ pub mod wait;
 
 use crate::base::frames::Frame;
 use crate::base::held::Held;
-use crate::thread::registers::Registers;
 use crate::thread::wait::{Outcome, Wait};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -33,8 +32,8 @@ pub struct Thread {
     /// Number.
     pub id: ThreadId,
     turn: AtomicU32,
-    /// What passing the turn keeps of it.
-    pub switching: Own,
+    /// Its fiber, in a run in place.
+    pub fiber: Cell<u32>,
     /// Kernel id; 0 until the thread has begun.
     pub kernel_id: Cell<i32>,
     /// `pthread_t`; 0 once joined.
@@ -161,28 +160,6 @@ impl Thread {
     }
 }
 
-/// What switching keeps of a thread.
-pub struct Own {
-    pub registers: Cell<Registers>,
-    /// The stack on which its kernel thread waits apart, and its block.
-    pub apart: Cell<u64>,
-    pub block: Cell<*mut u8>,
-    /// Above zero: it runs in its own kernel thread only, which runs nobody else.
-    pub bound: Cell<u32>,
-}
-
-impl Own {
-    /// Of a new thread.
-    pub const fn new() -> Own {
-        Own {
-            registers: Cell::new(Registers::new()),
-            apart: Cell::new(0),
-            block: Cell::new(core::ptr::null_mut()),
-            bound: Cell::new(0),
-        }
-    }
-}
-
 impl Thread {
     /// The word that the thread waits on ([`crate::sched::switching`]). It may be used without the token.
     pub fn turn(&self) -> &AtomicU32 {
@@ -193,7 +170,7 @@ impl Thread {
         Thread {
             id,
             turn: AtomicU32::new(0),
-            switching: Own::new(),
+            fiber: Cell::new(0),
             kernel_id: Cell::new(0),
             pthread: Cell::new(0),
             wait: Cell::new(Wait::None),

@@ -10,12 +10,13 @@ extern crate alloc;
 mod layers {
     pub mod base;
     pub mod events;
+    pub mod in_place;
     pub mod memory;
     pub mod os;
     pub mod sched;
     pub mod thread;
 }
-use layers::{base, events, memory, os, sched, thread};
+use layers::{base, events, in_place, memory, os, sched, thread};
 
 use base::held::Held;
 use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};

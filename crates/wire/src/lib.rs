@@ -40,6 +40,7 @@ pub mod trace;
 pub mod unseen;
 pub mod usage;
 pub mod weak;
+pub mod worker;
 
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the
 /// compiled code of a program holds has [`object::VERSION`]. Raise it once per release in which plans, records or the runtime's

@@ -59,7 +59,7 @@ pub struct Plan {
     pub functions: Option<Vec<SiteId>>,
     /// Phase 2 overwrites freed blocks, so that what is done with their contents shows.
     pub poison: bool,
-    /// The program in which threads may be exchanged in user space: a path without links. Those that it starts are others.
+    /// Only the runtimes of earlier releases read it: the program in which they may switch threads in user space.
     pub exchanges: Option<String>,
     /// Encoded behind the other fields by [`Plan::encode`].
     #[serde(skip)]

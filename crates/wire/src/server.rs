@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 /// First bytes of the file that makes a program a server.
 pub const MAGIC: [u8; 8] = *b"DHSERVE\x01";
 /// The server is ready.
-pub const HELLO: [u8; 8] = *b"DHREADY\x02";
+pub const HELLO: [u8; 8] = *b"DHREADY\x03";
 /// Descriptor of the socket.
 pub const SOCKET: i32 = 0;
 /// Descriptor of the file with the process id.

@@ -4,7 +4,7 @@
 //! By default every case runs once, with one seed: at -O1 or, for a third that is fixed by the hash of the name, at -O0
 //! or -O2. `--smoke` runs one case of each expectation and stage, and `--cross-section` one of each in every
 //! folder, most of them as in a container. `--sample` runs those without the container, and `--restricted` any choice in it.
-//! `--full` runs every level with seeds 0 to 8.
+//! A part of the cross-section runs with `DEADHEAT_IN_PLACE=check`. `--full` runs every level with seeds 0 to 8.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;
@@ -124,5 +124,8 @@ mod tests {
         let cross_section = Options::parse(&["--cross-section".into()]).unwrap();
         let jobs = selection::jobs(&cases, &cross_section);
         assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);
+        for is_restricted in [false, true] {
+            assert!(jobs.iter().filter(|job| job.checks_in_place && job.restricted == is_restricted).count() >= 5);
+        }
     }
 }

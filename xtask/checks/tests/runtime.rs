@@ -166,75 +166,12 @@ fn repeats(program: &Path, argument: &str, output: &str, end: EndKind) {
     }
 }
 
-/// Exchanging threads in user space changes neither schedule nor output. (Of a program with child processes the
-/// schedule does not repeat anyway.)
-fn exchanges(program: &Path, argument: &str) {
-    for (name, policy) in [
-        ("fifo", Policy::Fifo),
-        ("random", random(7)),
-        ("often", Policy::Random { seed: 11, switch: 1024 }),
-    ] {
-        let tag = format!("exchange-{argument}-{name}");
-        let by_kernel = Plan::new(Mode::Schedule, policy);
-        let path = program.canonicalize().expect("the program");
-        let in_user_space = Plan {
-            exchanges: Some(path.to_string_lossy().into_owned()),
-            ..by_kernel.clone()
-        };
-        let kernel = run_under(program, argument, &by_kernel, &tag);
-        for _ in 0..3 {
-            let user = run_under(program, argument, &in_user_space, &tag);
-            assert_eq!(user.output, kernel.output, "{program:?} {argument} {name}");
-            assert_eq!(user.how(), kernel.how(), "{program:?} {argument} {name}");
-            assert!(user.how().is_some(), "{program:?} {argument} {name}");
-            let processes = user.records.iter().filter(|r| matches!(r, Record::Ended(_))).count();
-            if processes == 1 {
-                assert_eq!(user.hash(), kernel.hash(), "{program:?} {argument} {name}");
-            }
-        }
-    }
-}
-
-#[test]
-fn switches_in_user_space_are_the_same() {
-    exchanges(&build("primitives.c"), "");
-    exchanges(&build("library.cc"), "");
-    let endings = build("endings.c");
-    for argument in [
-        "segv",
-        "abort",
-        "assert",
-        "overflow",
-        "exit",
-        "_exit",
-        "quick_exit",
-        "lock-order",
-        "self-deadlock",
-        "lost-wakeup",
-        "hang",
-        "main-leaves",
-    ] {
-        exchanges(&endings, argument);
-    }
-    let outside = build("outside.c");
-    for argument in ["signals", "cancel", "sockets", "fork"] {
-        exchanges(&outside, argument);
-    }
-    exchanges(&build("addresses.c"), "");
-    exchanges(&build("many.c"), "500");
-    let state = build("thread_state.c");
-    exchanges(&state, "");
-    exchanges(&state, "fork");
-    exchanges(&state, "end");
-}
-
 /// At a site a thread may be in the midst of whatever registers there are.
 #[test]
 fn registers_are_kept_at_sites() {
     let mut plugin = OsString::from("-fpass-plugin=");
     plugin.push(dist().join("lib/deadheat/libdeadheat_pass.so"));
     let program = build_with("registers.c", &["-mavx2".as_ref(), &plugin]);
-    exchanges(&program, "");
     assert_eq!(run(&program, "", random(3), "registers").output, "1\n");
 }
 

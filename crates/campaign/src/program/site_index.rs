@@ -355,13 +355,6 @@ impl SiteIndex {
         })
     }
 
-    /// Whether code without sites in these files may synchronise unseen: inline assembly, or whole objects that
-    /// were assembled or built with another compiler.
-    pub fn opaque_code(&self) -> bool {
-        let assembly = self.files.iter().any(|f| !f.opaque_units.is_empty());
-        assembly || self.foreign().chain(self.unlisted()).next().is_some() || self.has_calls()
-    }
-
     /// Whether some atomic operation is weaker than sequentially consistent, as far as that is known.
     pub fn has_weak_atomics(&self) -> bool {
         self.has_weak_atomics

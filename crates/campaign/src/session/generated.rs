@@ -10,7 +10,6 @@ mod searcher;
 use super::collector::Collector;
 use super::hunt::{Given, Searched, hunt_one};
 use crate::options::{Extent, Hunt, HuntError, Options};
-use crate::program::known_code;
 use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
 use deadheat_report::Remaining;
 use deadheat_report::notice::{BaselineNotice, GeneratedNotice, Notice};
@@ -52,7 +51,6 @@ pub(super) fn hunt(
     let mut stage = Stage::new(program, stage_options)?;
     stage.know_modules(&records.modules);
     stage.leave_network(&records);
-    known_code::exchange_threads(&mut stage, &records);
     stage.serve_scenarios(&records);
     let was_refused = |values: &Values| scenario::refuses_first_thread(values);
     let is_in_harness = options

@@ -59,7 +59,7 @@ pub struct Settings {
 }
 
 /// A suite to run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct TestSuite {
     /// What the report calls it.
     pub name: String,
@@ -88,7 +88,19 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Session<'_> {
     /// Runs the selected tests of a suite. The session's budget is the total one.
-    pub fn run_tests(mut self, mut suite: TestSuite, observer: &Observer<'_>) -> Result<Hunt, HuntError> {
+    pub fn run_tests(self, suite: TestSuite, observer: &Observer<'_>) -> Result<Hunt, HuntError> {
+        let budget = self.budget.clone();
+        super::trusted(self.options, |options| {
+            let budget = budget.clone();
+            Session {
+                budget,
+                ..Session::start(options)
+            }
+            .run_suite(suite.clone(), observer)
+        })
+    }
+
+    fn run_suite(mut self, mut suite: TestSuite, observer: &Observer<'_>) -> Result<Hunt, HuntError> {
         let store = Store::open(&suite.store)?;
         suite.notices.extend(store.warnings.iter().cloned().map(Notice::Text));
         let selected: Vec<usize> = (0..suite.tests.len())

@@ -4,7 +4,6 @@
 use crate::budget::Budget;
 use crate::options::{HuntError, Options};
 use crate::program::input::Input;
-use crate::program::known_code;
 pub use crate::program::site_index::Function;
 use crate::program::site_index::SiteIndex;
 use crate::progress::Progress;
@@ -141,7 +140,7 @@ pub fn measure(
         oracle: Oracle::default(),
         ..options.stage(share)
     };
-    let mut stage = Stage::new(base.clone(), stage_options)?;
+    let stage = Stage::new(base.clone(), stage_options)?;
     stage.set_deadline(budget.deadline());
     let mut inputs: Vec<(One, u64)> = Vec::new();
     for program in programs {
@@ -171,21 +170,13 @@ pub fn measure(
     let next = AtomicUsize::new(0);
     let runs = AtomicUsize::new(0);
     let module = AtomicU32::new(0);
-    // The first run tells whether the others can exchange their threads in user space.
-    if let Some((one, _)) = inputs.iter_mut().find(|(one, _)| one.measured.is_none()) {
-        let (made, records) = Measuring::new(&stage, options, &left_out, &module).one(one);
-        runs.fetch_add(made, Ordering::Relaxed);
-        if let Some(records) = records {
-            known_code::exchange_threads(&mut stage, &records);
-        }
-    }
     let measuring = Measuring::new(&stage, options, &left_out, &module);
     let slots: Vec<Mutex<&mut One>> = inputs.iter_mut().map(|(one, _)| Mutex::new(one)).collect();
     let work = || {
         while let Some(slot) = slots.get(next.fetch_add(1, Ordering::Relaxed)) {
             let Ok(mut one) = slot.lock() else { continue };
             if one.measured.is_none() && one.notices.is_empty() && !stage.stopped() {
-                let (made, _) = measuring.one(&mut one);
+                let made = measuring.one(&mut one);
                 let done = runs.fetch_add(made, Ordering::Relaxed) + made;
                 progress.phase(&format!("measuring {total} inputs"), done as u64);
             }
@@ -240,14 +231,15 @@ impl<'a> Measuring<'a> {
     }
 
     /// Measures an input; the runs made, and the records of the last.
-    fn one(&self, one: &mut One) -> (usize, Option<Records>) {
+    fn one(&self, one: &mut One) -> usize {
         let own = match self.stage.with(one.program.clone()) {
             Ok(own) => own,
             Err(error) => {
                 one.notices.push(error.to_string());
-                return (0, None);
+                return 0;
             }
         };
+        own.serve_at_once();
         let mut runs = 0;
         let mut module = self.module.load(Ordering::Relaxed);
         loop {
@@ -255,14 +247,14 @@ impl<'a> Measuring<'a> {
                 Ok(run) => run,
                 Err(error) => {
                     one.notices.push(error.to_string());
-                    return (runs, None);
+                    return runs;
                 }
             };
             runs += 1;
             let really = self.module_of(&run);
             if module == NO_MODULE || module == really || self.left_out.functions.is_empty() {
                 take_in(one, &run, self.left_out, module);
-                return (runs, Some(run.records));
+                return runs;
             }
             // Functions were left out that should not have been.
             module = really;

@@ -32,13 +32,13 @@ impl Output {
 }
 
 /// An output that is being written.
-pub(crate) struct Growing {
-    file: File,
+pub(crate) struct Growing<'a> {
+    file: &'a File,
     punched: u64,
 }
 
-impl Growing {
-    pub(crate) fn new(file: File) -> Growing {
+impl Growing<'_> {
+    pub(crate) fn new(file: &File) -> Growing<'_> {
         Growing { file, punched: HEAD }
     }
 
@@ -48,7 +48,7 @@ impl Growing {
         let end = size.saturating_sub(TAIL);
         if end > self.punched + STEP {
             let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            let _ = rustix::fs::fallocate(&self.file, hole, self.punched, end - self.punched);
+            let _ = rustix::fs::fallocate(self.file, hole, self.punched, end - self.punched);
             self.punched = end;
         }
     }
@@ -93,14 +93,14 @@ mod tests {
     #[test]
     fn beginning_and_end_are_kept_and_the_rest_is_counted() {
         let path = std::env::temp_dir().join(format!("dh-output-{}", std::process::id()));
-        let mut file = File::options()
+        let mut file = &File::options()
             .read(true)
             .write(true)
             .create(true)
             .truncate(true)
             .open(&path)
             .unwrap();
-        let mut growing = Growing::new(file.try_clone().unwrap());
+        let mut growing = Growing::new(file);
         for n in 0..40u8 {
             file.write_all(&vec![n; 1 << 20]).unwrap();
             growing.trim();

@@ -101,6 +101,11 @@ impl Scratch {
         self.unused('r', made).map(|(path, ())| RunDirectory(path))
     }
 
+    /// A path that is as long as that of each run's directory.
+    pub(crate) fn any_run(&self) -> PathBuf {
+        self.root.join("r000000")
+    }
+
     /// A file with this standard input.
     pub fn input(&self, bytes: &[u8]) -> io::Result<Input> {
         let (path, mut file) = self.unused('i', |path: &Path| File::create_new(path))?;
@@ -176,15 +181,18 @@ impl Drop for Scratch {
     }
 }
 
+impl std::ops::Deref for RunDirectory {
+    type Target = Path;
+
+    fn deref(&self) -> &Path {
+        &self.0
+    }
+}
+
 impl RunDirectory {
     /// Where it is.
     pub fn path(&self) -> &Path {
         &self.0
-    }
-
-    /// Path of something in it.
-    pub fn join(&self, name: &str) -> PathBuf {
-        self.0.join(name)
     }
 }
 

@@ -13,8 +13,10 @@ use crate::run::StopReason;
 use crate::run::fresh_overlays::Overlays;
 use crate::run::isolation::Isolation;
 use crate::run::{network, processes};
+use crate::run::prepared::Prepared;
 use crate::run::scratch::RunDirectory;
 use crate::run::watch::Watch;
+use crate::run::worker::Worker;
 use deadheat_wire::server::{HELLO, LONGEST};
 use std::fs::{DirEntry, File};
 use std::io::{self, Read, Write};
@@ -29,7 +31,7 @@ use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant, SystemTime};
 
 /// Most time until a server is ready.
-const READY: Duration = Duration::from_secs(10);
+pub(crate) const READY: Duration = Duration::from_secs(10);
 /// Time between looks at a run that goes on.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_millis(25);
 /// Time for what a program's first process has left behind, and for a server to tell of the end of a run.
@@ -52,6 +54,8 @@ pub(crate) struct Server {
     child: Child,
     own: Link,
     checkpoint: Option<Link>,
+    /// Its idle worker, and the files of that worker's runs.
+    pub worker: Option<(Worker, Prepared)>,
     /// Its runs may see files as they were at any time since then.
     pub since: SystemTime,
     overlays: Overlays,
@@ -97,6 +101,7 @@ impl Server {
             },
             child,
             checkpoint: None,
+            worker: None,
             since,
             overlays: Overlays::default(),
             copy: None,
@@ -151,6 +156,7 @@ impl Server {
 
     /// Gives further runs fresh overlays where a run has changed them. Returns whether that is all that they need.
     pub(crate) fn renew_overlays(&mut self) -> bool {
+        self.worker.iter_mut().for_each(|(worker, _)| worker.note_new_files());
         let Some(process) = self.checkpoint.as_ref().map(|link| PathBuf::from(format!("/proc/{}", link.pid))) else {
             return self.overlays.renew().is_ok() && self.unchanged();
         };
@@ -223,6 +229,13 @@ impl Server {
             tick();
         };
         Served::Ended(ExitStatus::from_raw(status), stopped.map(|(reason, _)| reason))
+    }
+
+    /// Starts the process of a worker, with the strings of this command.
+    pub(crate) fn start_worker(&self, worker: &mut Worker, directory: &RunDirectory, command: &[u8]) -> io::Result<()> {
+        self.link().ask(directory, Path::new(""), command)?;
+        worker.adopt(self.link().status()?);
+        Ok(())
     }
 
     /// Starts a run whose plan makes it a checkpoint, and waits until it connects to `listener`. Returns false if the run
@@ -322,7 +335,7 @@ fn end(server: &mut Child) {
 }
 
 /// Waits this long at most until something comes on one of the sockets, or its other side is gone.
-fn are_readable<const N: usize>(sockets: [BorrowedFd<'_>; N], most: Duration) -> [bool; N] {
+pub(crate) fn are_readable<const N: usize>(sockets: [BorrowedFd<'_>; N], most: Duration) -> [bool; N] {
     let mut polled = sockets.map(|socket| rustix::event::PollFd::from_borrowed_fd(socket, rustix::event::PollFlags::IN));
     let timeout = rustix::event::Timespec {
         tv_sec: 0,

@@ -2,20 +2,23 @@
 //!
 //! A checkpoint is a run of a server that has gone through the start-up under one [`start_up_plan`] and then serves itself,
 //! so there is one for each kind of mode in use. Its server goes back to the host when it ends.
-//! Its runs use its own directory, which is reset before each. The other side is
+//! Its runs are forked, or made in place by its worker. They use its own directory, which is reset before each. The other side is
 //! `runtime::serve::checkpoint`.
 //!
 //! Checkpoints are given up, and runs start from scratch again, when the start-up is short, writes files or leaves state
 //! that cannot be forked, when runs keep changing files, and when a repetition from scratch differs from its forked run.
 
+use super::in_place::Attempt;
 use super::serving::Hired;
 use super::{End, Host, Prepared, Run, RunError, Stage};
 use crate::run::output::Growing;
 use crate::run::pool::idle_limit;
 use crate::run::server::Served;
+use crate::run::worker::Worker;
 use deadheat_wire::channel::HEADER_SIZE;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::server::{CHECKPOINT_MAGIC, NOTE_FILE, SOCKET_FILE, start_up_plan};
+use deadheat_wire::worker::answer;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hasher};
@@ -43,6 +46,7 @@ type Key = (Plan, usize);
 
 /// A program that is stopped before its first thread, and what its files held then.
 struct Checkpoint {
+    worker: Option<Worker>,
     /// It is taken only when the checkpoint ends.
     hired: Option<Hired>,
     host: Weak<Host>,
@@ -91,6 +95,12 @@ impl Checkpoints {
     /// Allows checkpoints from now on.
     pub(super) fn open(&self) {
         self.pool().open = true;
+    }
+
+    /// Whether they are allowed, and the start-up may be long enough.
+    pub(super) fn may_pay(&self) -> bool {
+        let pool = self.pool();
+        pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP)
     }
 
     /// Ends all checkpoints and starts no more.
@@ -150,11 +160,11 @@ impl Checkpoints {
     }
 }
 
-/// What a forked run and its repetition from scratch must agree in. They may differ in how they switch threads.
+/// What a forked run and its repetition from scratch must agree in.
 fn summary(plan: &Plan, run: &Run) -> (u64, End, Option<u64>) {
     let mut digest = DefaultHasher::new();
     let mut plan = plan.clone();
-    (plan.exchanges, plan.extension.third.max_cost) = (None, 0);
+    plan.extension.third.max_cost = 0;
     digest.write(&plan.encode());
     (digest.finish(), run.end, run.records.schedule_hash())
 }
@@ -165,11 +175,9 @@ impl Stage {
         self.checkpoints.pool().forked
     }
 
-    /// Makes the run from a checkpoint; `None` if it is to be started in another way.
-    pub(super) fn by_checkpoint(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
-        let pool = self.checkpoints.pool();
-        let may_pay = pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
-        drop(pool);
+    /// Makes the run from a checkpoint, in place or in a fork; `None` if it is to be started in another way.
+    pub(super) fn by_checkpoint(&self, plan: &Plan, is_in_place: bool) -> Result<Option<Run>, RunError> {
+        let may_pay = self.checkpoints.may_pay();
         let modules = self.modules.lock().map_or(0, |modules| modules.len());
         let Some(key) = may_pay.then(|| start_up_plan(plan)).flatten().zip(Some(modules)) else {
             return Ok(None);
@@ -178,7 +186,15 @@ impl Stage {
             return Ok(None);
         };
         let mut checkpoint = idle.or_else(|| self.checkpoint(&key).ok());
-        let run = checkpoint.as_mut().map_or(Ok(None), |from| self.fork(from, plan));
+        let mut may_have_changed = true;
+        let run = checkpoint.as_mut().map_or(Ok(None), |from| match is_in_place {
+            true => self.by_own_worker(from, plan).map(|attempt| {
+                may_have_changed = attempt.has(answer::OUTSIDE) || self.options.oracle.check.is_some();
+                from.worker.take_if(|_| attempt.has(answer::SPENT));
+                attempt.run
+            }),
+            false => self.fork(from, plan),
+        });
         match (&run, &checkpoint) {
             (Ok(Some(run)), Some(checkpoint)) => {
                 let mut pool = self.checkpoints.pool();
@@ -189,17 +205,21 @@ impl Stage {
                     pool.recent.truncate(REMEMBERED);
                 }
             }
+            (Ok(None), Some(_)) if is_in_place => {}
             _ => self.checkpoints.close(),
         }
-        if let (Ok(Some(run)), Some(Checkpoint { hired: Some(hired), .. })) = (&run, &mut checkpoint)
-            && !hired.server.unchanged()
-            && !self.renew_overlays(&mut hired.server, &run.records)
-        {
-            checkpoint = None;
-        }
+        let is_usable = |checkpoint: &mut Checkpoint| {
+            if let (Ok(Some(run)), Some(hired)) = (&run, &mut checkpoint.hired)
+                && !hired.server.unchanged()
+            {
+                checkpoint.worker.iter_mut().for_each(Worker::note_new_files);
+                self.renew_overlays(&mut hired.server, &run.records).then_some(())?;
+            }
+            checkpoint.is_clean().then_some(())
+        };
+        checkpoint.take_if(|checkpoint| may_have_changed && is_usable(checkpoint).is_none());
         let max_idle = self.program.python_test().map_or(MAX_IDLE, |_| MAX_SHARED);
-        self.checkpoints
-            .release(&key, checkpoint.filter(Checkpoint::is_clean), max_idle);
+        self.checkpoints.release(&key, checkpoint, max_idle);
         run
     }
 
@@ -227,6 +247,7 @@ impl Stage {
         let is_usable = serves && start_up >= SHORTEST_START_UP && server.has_written_nothing();
         let checkpoint = Checkpoint {
             outputs: [contents(&place.stdout)?, contents(&place.stderr)?],
+            worker: None,
             hired: Some(hired),
             host: Arc::downgrade(&self.host),
             key: key.clone(),
@@ -239,12 +260,34 @@ impl Stage {
         Ok(checkpoint)
     }
 
+    /// Has the checkpoint's worker make a run.
+    fn by_own_worker(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Attempt, RunError> {
+        let Some(Hired { server, place, .. }) = &checkpoint.hired else {
+            return Ok(self.failed_attempt());
+        };
+        reset(place, &checkpoint.header, &checkpoint.outputs).map_err(RunError::Files)?;
+        checkpoint.worker = checkpoint
+            .worker
+            .take()
+            .or_else(|| self.new_worker(server, place, &[]).ok());
+        match checkpoint
+            .worker
+            .as_mut()
+            .map(|worker| (self.ask_worker(worker, plan, 0), worker))
+        {
+            Some((Ok(()), worker)) => self.await_worker(worker, place, plan),
+            _ => Ok(self.failed_attempt()),
+        }
+    }
+
     /// Has the checkpoint fork a run; `None` if it died.
     fn fork(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Option<Run>, RunError> {
         let Some(Hired { server, place, .. }) = &mut checkpoint.hired else {
             return Ok(None);
         };
-        let mut outputs = reset(place, &checkpoint.header, &checkpoint.outputs, plan).map_err(RunError::Files)?;
+        std::fs::write(place.directory.join("plan"), plan.encode()).map_err(RunError::Files)?;
+        reset(place, &checkpoint.header, &checkpoint.outputs).map_err(RunError::Files)?;
+        let mut outputs = place.outputs();
         let begun = Instant::now();
         let trim = || outputs.iter_mut().for_each(Growing::trim);
         match server.run(
@@ -264,19 +307,16 @@ impl Stage {
     }
 }
 
-/// Makes a checkpoint's directory what it was at the end of the start-up, with the plan of the next run.
-fn reset(place: &Prepared, header: &[u8], outputs: &[Vec<u8>; 2], plan: &Plan) -> io::Result<[Growing; 2]> {
-    std::fs::write(place.directory.join("plan"), plan.encode())?;
+/// Makes a checkpoint's files what they were at the end of the start-up.
+fn reset(place: &Prepared, header: &[u8], outputs: &[Vec<u8>; 2]) -> io::Result<()> {
     record(place)?.write_all_at(header, 0)?;
-    let restore = |file: &File, contents: &[u8]| {
-        file.set_len(0)?;
-        file.write_all_at(contents, 0)?;
-        file.try_clone().map(Growing::new)
-    };
-    Ok([
-        restore(&place.stdout, &outputs[0])?,
-        restore(&place.stderr, &outputs[1])?,
-    ])
+    [&place.stdout, &place.stderr]
+        .iter()
+        .zip(outputs)
+        .try_for_each(|(file, contents)| {
+            file.set_len(0)?;
+            file.write_all_at(contents, 0)
+        })
 }
 
 impl Checkpoint {
@@ -291,6 +331,7 @@ impl Checkpoint {
 
 impl Drop for Checkpoint {
     fn drop(&mut self) {
+        self.worker = None;
         if let Some(mut hired) = self.hired.take()
             && hired.server.leave_checkpoint().is_ok()
             && hired.server.unchanged()

@@ -47,12 +47,9 @@ impl Executor<'_> {
         }
         let directory = self.scratch.run()?;
         // A debugger knows threads as the kernel does.
-        let mut plan = Plan {
-            exchanges: None,
-            ..self.given(plan)
-        };
+        let mut plan = Plan { ..self.given(plan) };
         plan.extension.second.is_debugged = plan.version >= released::FIRST_WITH_SECOND_EXTENSION;
-        self.files(&directory, Some(&plan))?;
+        self.files(&directory, Some(&plan), None)?;
         self.copy_files(&directory)?;
         let plan = released::decode_plan(&fs::read(directory.join("plan"))?);
         let plan = plan.map_err(|error| io::Error::other(error.to_string()))?;
@@ -62,7 +59,7 @@ impl Executor<'_> {
                 trace: plan.trace || matches!(stop_at, Some(StopAt::Step(..) | StopAt::Resumption(..))),
                 ..plan.clone()
             };
-            fs::write(directory.join(&format!("plan-{index}")), plan.encode())?;
+            fs::write(directory.join(format!("plan-{index}")), plan.encode())?;
         }
         fs::write(directory.join("guide.json"), guide)?;
 

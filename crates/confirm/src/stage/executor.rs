@@ -10,7 +10,7 @@ use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// What the tool spends on any run: to start it, and to read its records.
-const RUN_OVERHEAD: Cost = 500;
+const RUN_OVERHEAD: Cost = 350;
 
 /// What a run under this plan is charged, in percent of the cost of its counts. Stale reads need the history of each atomic variable, and
 /// a run that watches statements must patch them.
@@ -117,13 +117,9 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// [`Executor::run`] from scratch and with switches by the kernel, so that a finding does not depend on how other runs are made.
+    /// [`Executor::run`] in a fresh process with kernel threads, so that a finding does not depend on how other runs are made.
     pub fn repeat(self, plan: &Plan) -> Result<Run, RunError> {
-        let given = Plan {
-            exchanges: None,
-            ..self.given(plan)
-        };
-        self.charged(plan, self.run_with(plan, given, Begin::FromScratch))
+        self.charged(plan, self.run_with(plan, self.given(plan), Begin::Fresh))
     }
 
     /// A run from scratch, from whose records nothing is left out.

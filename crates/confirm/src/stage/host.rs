@@ -32,8 +32,7 @@ pub struct Host {
     probes: Mutex<BTreeMap<Wanted, Result<Isolation, String>>>,
     /// Executables that did not start as servers.
     pub(super) unserved: Executables,
-    /// Executables that have loaded code in which threads cannot be exchanged.
-    pub(super) with_unknown_code: Executables,
+    pub(super) in_place: super::in_place::Tally,
 }
 
 #[derive(Debug, Default)]

@@ -1,11 +1,11 @@
 //! What a test's harness and the user's oracles say about a run that has ended.
 
 use super::Stage;
-use super::place::Prepared;
 use crate::outcome::ends::Visible;
 use crate::run::harness::{Judgement, PREMATURE_EXIT_FILE, Printed, Rejection};
 use crate::run::oracle::{self, Checked};
 use crate::run::output::{Growing, Output};
+use crate::run::prepared::Prepared;
 use crate::run::{End, Run, RunError, StopReason};
 use std::time::Instant;
 

@@ -6,6 +6,7 @@ use crate::run::command;
 use crate::run::harness::PREMATURE_EXIT_FILE;
 use crate::run::isolation::Isolation;
 use crate::run::launch::{self, Launch};
+use crate::run::prepared::Prepared;
 use crate::run::scratch::RunDirectory;
 use crate::run::watch::Watch;
 use crate::run::working_copy;
@@ -26,19 +27,6 @@ use std::process::{Child, Stdio};
 const USUAL_STACK: u64 = 8 << 20;
 /// A limit beyond this is unusual.
 const LARGE_STACK: u64 = 64 << 30;
-
-/// The files of a run, and its environment.
-pub(super) struct Prepared {
-    /// The modules that the run begins with.
-    pub modules: Vec<Module>,
-    pub directory: RunDirectory,
-    /// The working directory.
-    pub work: PathBuf,
-    pub record: Option<File>,
-    pub environment: Vec<(OsString, OsString)>,
-    pub stdout: File,
-    pub stderr: File,
-}
 
 impl Stage {
     pub(super) fn stdin_file(&self) -> Result<File, RunError> {
@@ -78,18 +66,8 @@ impl Stage {
     /// The files of a run, except for its working copy.
     pub(super) fn place_without_copy(&self, plan: Option<&Plan>) -> Result<Prepared, RunError> {
         let directory = self.scratch.run().map_err(RunError::Files)?;
-        let record = self.files(&directory, plan).map_err(RunError::Files)?;
-        let modules = self.modules.lock().map(|m| m.clone()).unwrap_or_default();
-        if let Some(record) = &record {
-            record
-                .write_all_at(&1u32.to_le_bytes(), channel::ADOPTED_AT as u64)
-                .map_err(RunError::Files)?;
-            let keys = modules.iter().take(channel::MODULES);
-            let keys: Vec<u8> = keys.flat_map(|m| module_key(&m.path, m.calls).to_le_bytes()).collect();
-            record
-                .write_all_at(&keys, channel::MODULES_AT as u64)
-                .map_err(RunError::Files)?;
-        }
+        let modules = self.known_modules();
+        let record = self.files(&directory, plan, Some(&modules)).map_err(RunError::Files)?;
         let work = self.directory(&directory);
         Ok(Prepared {
             modules,
@@ -100,6 +78,29 @@ impl Stage {
             stderr: Self::output(&directory, "stderr")?,
             directory,
         })
+    }
+
+    /// The modules that have their numbers.
+    pub(super) fn known_modules(&self) -> Vec<Module> {
+        self.modules.lock().map(|modules| modules.clone()).unwrap_or_default()
+    }
+
+    /// The header of a record file before its run. A run under a debugger has no supervisor and is told of no modules.
+    pub(super) fn header(&self, modules: Option<&[Module]>) -> Vec<u8> {
+        let mut header = vec![0; channel::HEADER_SIZE];
+        let mut put = |at: usize, bytes: &[u8]| header[at..][..bytes.len()].copy_from_slice(bytes);
+        let shared = match self.isolation {
+            Isolation::Overlay { .. } => channel::SHARES_ALL_BUT_OVERLAYS,
+            _ => channel::SHARES_ALL,
+        };
+        put(0, &channel::MAGIC);
+        put(channel::OWN_NETWORK_AT, &u32::from(self.isolation.own_network()).to_le_bytes());
+        put(channel::SHARED_FILES_AT, &shared.to_le_bytes());
+        put(channel::ADOPTED_AT, &u32::from(modules.is_some()).to_le_bytes());
+        for (number, module) in modules.unwrap_or_default().iter().take(channel::MODULES).enumerate() {
+            put(channel::MODULES_AT + number * 8, &module_key(&module.path, module.calls).to_le_bytes());
+        }
+        header
     }
 
     /// Keeps the numbers that modules have in a run for the runs to come.
@@ -115,7 +116,7 @@ impl Stage {
     }
 
     /// Writes the plan, makes the record file at its full sparse size, and the temporary directory.
-    pub(super) fn files(&self, directory: &RunDirectory, plan: Option<&Plan>) -> io::Result<Option<File>> {
+    pub(super) fn files(&self, directory: &RunDirectory, plan: Option<&Plan>, modules: Option<&[Module]>) -> io::Result<Option<File>> {
         std::fs::create_dir(directory.join("tmp"))?;
         let Some(plan) = plan else { return Ok(None) };
         let mut plan = Plan {
@@ -136,15 +137,7 @@ impl Stage {
             .create_new(true)
             .open(directory.join("record"))?;
         record.set_len(self.scratch.record_size)?;
-        record.write_all_at(&channel::MAGIC, 0)?;
-        if self.isolation.own_network() {
-            record.write_all_at(&1u32.to_le_bytes(), channel::OWN_NETWORK_AT as u64)?;
-        }
-        let shared = match self.isolation {
-            Isolation::Overlay { .. } => channel::SHARES_ALL_BUT_OVERLAYS,
-            _ => channel::SHARES_ALL,
-        };
-        record.write_all_at(&shared.to_le_bytes(), channel::SHARED_FILES_AT as u64)?;
+        record.write_all_at(&self.header(modules), 0)?;
         if self.options.client.is_some() {
             Peer::announce(&record)?;
         }
@@ -152,7 +145,7 @@ impl Stage {
     }
 
     /// Environment of a run that works in `work`. `layout` is the version of its plan, if it has one.
-    pub(super) fn environment(&self, run: &RunDirectory, work: &Path, layout: Option<u32>) -> Vec<(OsString, OsString)> {
+    pub(super) fn environment(&self, run: &Path, work: &Path, layout: Option<u32>) -> Vec<(OsString, OsString)> {
         let mut environment = self.program.environment.clone();
         let mut set = |key: &str, value: PathBuf| {
             environment.retain(|(k, _)| k != key);
@@ -189,7 +182,7 @@ impl Stage {
     }
 
     /// Working directory of a run.
-    pub(super) fn directory(&self, run: &RunDirectory) -> PathBuf {
+    pub(super) fn directory(&self, run: &Path) -> PathBuf {
         match self.isolation {
             Isolation::Copy(_) => working_copy::path(&self.program.directory, &run.join("work")),
             _ => self.program.directory.clone(),
@@ -266,7 +259,7 @@ impl Stage {
 }
 
 /// The soft limit of the stack, if under it the kernel would put mappings where they have no shadow.
-fn unusual_stack() -> Option<u64> {
+pub(super) fn unusual_stack() -> Option<u64> {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Stack).current;
     let limit = limit.unwrap_or(libc::RLIM_INFINITY);
     (limit > LARGE_STACK).then_some(limit)

@@ -111,7 +111,7 @@ impl Executor<'_> {
             ..Plan::new(Mode::Schedule, Policy::Fifo)
         };
         let plan = self.given(&plan.with_ending(Ending::after(0)));
-        match self.by_checkpoint(&plan)? {
+        match self.after_start_up(&plan, super::Begin::Anywhere)? {
             Some(run) => {
                 self.runs.fetch_add(1, Relaxed);
                 Ok(run)
@@ -158,7 +158,7 @@ impl Stage {
     pub fn serve_scenarios(&self, described: &Records) {
         self.serve(described);
         if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
-            self.checkpoints.open();
+            self.expect_start_up();
         }
     }
 

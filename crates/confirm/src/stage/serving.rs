@@ -3,14 +3,13 @@
 use super::{End, Prepared, Run, RunError, Stage, StopReason};
 use crate::run::command::{self, Shape};
 use crate::run::isolation::Isolation;
-use crate::run::output::Growing;
 use crate::run::pool::{self, Kind};
 use crate::run::records::Records;
 use crate::run::server::{self, Served, Server};
 use crate::run::working_copy;
 use deadheat_wire::plan::Plan;
+use deadheat_wire::record::Module;
 use deadheat_wire::server::{MAGIC, Patches};
-use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -25,9 +24,10 @@ const RUNS_PER_LOSS: u64 = 8;
 #[derive(Debug, Default)]
 pub(super) struct Serving {
     is_open: AtomicBool,
-    served: AtomicU64,
+    pub served: AtomicU64,
     /// The servers that a run left unusable.
     lost: AtomicU64,
+    pub in_place: super::in_place::Experience,
 }
 
 /// A server that a stage has taken for one run.
@@ -53,13 +53,19 @@ impl Stage {
             self.serving.is_open.store(true, Relaxed);
             let is_threaded_alone = ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1 && !ended.others);
             if is_threaded_alone && ordinary.processes.len() == 1 && self.shared_file().is_none() {
-                self.checkpoints.open();
+                self.expect_start_up();
             }
         }
     }
 
+    /// The program is known to have one process and a start-up with an end, so further runs may begin there.
+    pub(super) fn expect_start_up(&self) {
+        self.checkpoints.open();
+        self.serving.in_place.has_start_up.store(true, Relaxed);
+    }
+
     /// Has even the first run forked. A file without the runtime would run instead of serving.
-    pub(super) fn serve_at_once(&self) {
+    pub fn serve_at_once(&self) {
         if self.can_be_served() && self.program.check().is_ok() {
             self.serving.is_open.store(true, Relaxed);
         }
@@ -101,29 +107,38 @@ impl Stage {
         }
     }
 
-    /// The kind of server that can make this run.
-    fn kind(&self, plan: &Plan, place: &Prepared) -> Kind {
-        let executable = place.modules.first();
-        let is_first = executable.is_none_or(|module| Path::new(&module.path) == self.program.file && !module.calls);
+    /// The kind of server that can make a run of this plan.
+    pub(super) fn kind(&self, plan: &Plan) -> Kind {
+        let is_executable = |module: &Module| Path::new(&module.path) == self.program.file && !module.calls;
+        let is_first = self.modules.lock().is_ok_and(|modules| modules.first().is_none_or(is_executable));
+        let shape = self.shape.get_or_init(|| {
+            let directory = self.scratch.any_run();
+            Shape::of(&self.program, &self.environment(&directory, &self.directory(&directory), Some(plan.version)))
+        });
         Kind {
             patches: if is_first { Patches::of(plan) } else { Patches::None },
             file: self.program.file.clone(),
             directory: self.program.directory.clone(),
             isolation: self.isolation.clone(),
-            shape: Shape::of(&self.program, &place.environment),
+            shape: shape.clone(),
             replaced: self.program.chosen.files.clone(),
             file_changes: pool::file_changes(),
         }
     }
 
     /// An idle server of this kind, or a new one.
-    fn find_server(&self, kind: &Kind) -> Option<Server> {
+    pub(super) fn find_server(&self, kind: &Kind) -> Option<Server> {
         // Where runs share their files, one may have replaced the working directory.
-        let is_in_place = |server: &Server| self.isolation.same_files() || server.works_in(&self.program.directory);
-        let idle = self.host.servers.take(kind).filter(is_in_place);
-        if idle.is_some() || !self.serving.pays() {
-            return idle;
+        let is_usable = |server: &Server| self.isolation.same_files() || server.works_in(&self.program.directory);
+        let idle = self.host.servers.take(kind, self.number).filter(is_usable);
+        let server = idle.or_else(|| self.serving.pays().then(|| self.new_server(kind)).flatten())?;
+        if let Ok(mut usage) = self.usage.lock() {
+            usage.since = usage.since.min(server.since);
         }
+        Some(server)
+    }
+
+    fn new_server(&self, kind: &Kind) -> Option<Server> {
         self.host.servers.note_start();
         let started = self.server(kind.patches);
         if started.is_err() {
@@ -140,18 +155,11 @@ impl Stage {
         }
         self.check_files()?;
         let mut place = self.place_without_copy(Some(plan))?;
-        let kind = self.kind(plan, &place);
+        let kind = self.kind(plan);
         let Some(server) = self.find_server(&kind) else {
             return Ok(None);
         };
-        if let Ok(mut usage) = self.usage.lock() {
-            usage.since = usage.since.min(server.since);
-        }
-        if let (Isolation::Copy(_), Some(directory)) = (&self.isolation, server.directory()) {
-            place.work = self.directory(directory);
-            place.environment = self.environment(&place.directory, &place.work, Some(plan.version));
-        }
-        let command = command::strings(&self.program, &place.environment);
+        let command = self.command(&server, &mut place);
         Ok(command.map(|command| Hired {
             server,
             kind,
@@ -160,16 +168,19 @@ impl Stage {
         }))
     }
 
+    /// Sets the working directory and the environment of a run of this server. Returns the strings of its command.
+    pub(super) fn command(&self, server: &Server, place: &mut Prepared) -> Option<Vec<u8>> {
+        place.work = self.directory(server.directory().unwrap_or(&place.directory));
+        place.environment = self.environment(&place.directory, &place.work, Some(deadheat_wire::VERSION));
+        command::strings(&self.program, &place.environment)
+    }
+
     /// Has a server make a run; none if that did not work and the run is to be started by itself.
     pub(super) fn by_server(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
         let Some(Hired { mut server, kind, place, command }) = self.hire(plan)? else {
             return Ok(None);
         };
-        let duplicate = |file: &File| file.try_clone().map_err(RunError::Files);
-        let (mut stdout, mut stderr) = (
-            Growing::new(duplicate(&place.stdout)?),
-            Growing::new(duplicate(&place.stderr)?),
-        );
+        let [mut stdout, mut stderr] = place.outputs();
         let begun = Instant::now();
         let stop = || self.reason_to_stop(begun);
         let served = server.run(&place.directory, self.stdin.path(), &command, stop, || {
@@ -187,17 +198,22 @@ impl Stage {
             return Ok(None);
         }
         self.serving.served.fetch_add(1, Relaxed);
-        // Not earlier: a check command reads the server's working copy, and may change it.
-        let usable = match server.unchanged() || self.renew_overlays(&mut server, &run.records) {
+        self.give_back(kind, server, &run.records);
+        Ok(Some(run))
+    }
+
+    /// Keeps a server for further runs if the run with these records has left it usable. The run must have been judged, since a check
+    /// command reads the server's working copy, and may change it.
+    pub(super) fn give_back(&self, kind: Kind, mut server: Server, records: &Records) {
+        let usable = match server.unchanged() || self.renew_overlays(&mut server, records) {
             true => Some(server),
             false => self.with_fresh_copy(server),
         };
         // A program without control may have changed the server's mounts or network devices.
-        match usable.filter(|_| run.records.helpers.is_empty() && run.records.uncontrolled.is_empty()) {
+        match usable.filter(|_| records.helpers.is_empty() && records.uncontrolled.is_empty()) {
             Some(server) => self.host.servers.put(kind, server),
             None => _ = self.serving.lost.fetch_add(1, Relaxed),
         }
-        Ok(Some(run))
     }
 
     /// Gives the server fresh overlays after a run with these records, which is cheaper than a new server. Returns whether it is usable.

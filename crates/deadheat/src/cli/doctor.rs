@@ -38,7 +38,14 @@ pub fn doctor() -> ExitCode {
         None => tell("compiler", Weight::Needed, compiler.and_then(|c| clang(&c.program))),
     }
     tell("deadheat's parts", Weight::Needed, parts());
-    tell("a hunt in a small racy program", Weight::Needed, self_test::run());
+    let directory = tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"));
+    let directory = directory.as_ref().map(|directory| directory.path()).map_err(String::clone);
+    let hunted = directory.clone().and_then(self_test::run);
+    let has_program = hunted.is_ok();
+    tell("a hunt in a small racy program", Weight::Needed, hunted);
+    if has_program {
+        tell("runs in place", Weight::Useful, directory.and_then(self_test::in_place));
+    }
     tell("rustc (for Rust programs)", Weight::Useful, rustc());
     tell("shared memory", Weight::Useful, shared_memory());
     tell("isolation of runs", Weight::Useful, isolation());

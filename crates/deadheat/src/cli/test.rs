@@ -53,7 +53,7 @@ Examples:
 
 Each test case is hunted by itself, and a test that starts no thread costs one run. A test
 ends as clean, checked, findings, incomplete, failed by itself, single-threaded or skipped.
-By default, a suite costs at most twice its detection pass, 0.4 s for each threaded test,
+By default, a suite costs at most twice its detection pass, 0.15 s for each threaded test,
 and 5 s, plus proofs. A test that has had its share of that price is checked.
 deadheat.toml holds defaults and per-test overrides.
 

@@ -174,6 +174,33 @@ fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
     }
 }
 
+#[test]
+fn further_runs_of_a_test_are_made_in_place() {
+    let place = Place::new("python-in-place");
+    build(
+        &place,
+        DEBIAN,
+        "letters",
+        &LETTERS.replace("static char seen", "char seen"),
+    );
+    place.write(
+        "test_letters.py",
+        include_str!("../../../../examples/python/test_letters.py"),
+    );
+    let test = [
+        "test",
+        "--pytest",
+        "--python",
+        DEBIAN,
+        "--threads=2",
+        "-j1",
+        "--runs=20",
+    ];
+    if crate::in_place::is_supported(&place) {
+        crate::in_place::assert_in_place(place.tool(&test).env("PYTHONPATH", place.join("")));
+    }
+}
+
 /// The lines of a suite at the quick effort, in a project with these settings.
 fn quick_lines(place: &Place, settings: &str) -> String {
     place.write("pytest.ini", &format!("[pytest]\n{settings}\n"));

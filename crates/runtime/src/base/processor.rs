@@ -77,6 +77,10 @@ fn set(thread: i32, mask: &Mask) -> bool {
 
 /// Keeps the process, which has one thread yet, on the processor that the kernel chose for it.
 pub fn start() {
+    // A run in place has one kernel thread.
+    if crate::base::sys::IS_EMULATED.load(core::sync::atomic::Ordering::Relaxed) {
+        return;
+    }
     let Some(all) = of(0) else { return };
     let mut at = 0u32;
     // SAFETY: a buffer of ours.
@@ -186,4 +190,16 @@ fn threads(mut each: impl FnMut(i32)) {
         }
         sys!(libc::SYS_close, directory);
     }
+}
+
+/// Whether the processor has AVX2, and the kernel allows it.
+pub fn has_avx2() -> bool {
+    use core::arch::x86_64::{__cpuid_count, _xgetbv};
+    const OSXSAVE: u32 = 1 << 27;
+    const AVX2: u32 = 1 << 5;
+    const VECTOR_STATE: u64 = 6;
+    // SAFETY: the first test shows that the register exists.
+    __cpuid_count(1, 0).ecx & OSXSAVE != 0
+        && unsafe { _xgetbv(0) } & VECTOR_STATE == VECTOR_STATE
+        && __cpuid_count(7, 0).ebx & AVX2 != 0
 }

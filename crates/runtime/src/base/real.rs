@@ -72,13 +72,17 @@ const VERSIONED: [(&str, &CStr); 10] = [
     ("realpath", c"GLIBC_2.3"),
 ];
 
+/// Whether the C library has this version or a later one.
+pub fn has_glibc(version: &[u8]) -> bool {
+    // SAFETY: glibc returns a static C string.
+    unsafe { CStr::from_ptr(libc::gnu_get_libc_version()) }.to_bytes() >= version
+}
+
 /// Before glibc 2.36, `dlsym` with `RTLD_NEXT` finds the oldest version of a function.
 fn current_version(name: &CStr) -> Option<usize> {
     let is_named = |(start, _): &&(&str, &CStr)| name.to_bytes().starts_with(start.as_bytes());
     let (_, version) = VERSIONED.iter().find(is_named)?;
-    // SAFETY: glibc returns a static C string.
-    let glibc = unsafe { CStr::from_ptr(libc::gnu_get_libc_version()) };
-    if glibc.to_bytes() >= b"2.36".as_slice() {
+    if has_glibc(b"2.36") {
         return None;
     }
     Some(find_version(name, version)).filter(|address| *address != 0)

@@ -65,6 +65,15 @@ fn open() -> bool {
 
 /// Maps the record file; whether that worked (its file system has room). `path` ends in NUL.
 pub fn start(path: &[u8]) -> bool {
+    let is_open = open() || map(path);
+    if is_open {
+        word32(PROCESSES_AT).fetch_add(1, Relaxed);
+    }
+    is_open
+}
+
+/// The same for a worker, whose runs all use one file.
+pub fn map(path: &[u8]) -> bool {
     // SAFETY: plain file calls; the mapping is ours.
     unsafe {
         let fd = sys!(libc::SYS_open, path.as_ptr(), libc::O_RDWR | libc::O_CLOEXEC, 0i32) as i32;
@@ -92,8 +101,20 @@ pub fn start(path: &[u8]) -> bool {
             return false;
         }
     }
-    word32(PROCESSES_AT).fetch_add(1, Relaxed);
     true
+}
+
+/// The header and the records so far.
+pub fn contents() -> &'static [u8] {
+    let len = HEADER_SIZE + word64(COMMITTED_AT).load(Acquire) as usize;
+    // SAFETY: a part of the mapping, which only this process writes.
+    unsafe { core::slice::from_raw_parts(FILE.load(Relaxed) as *const u8, len) }
+}
+
+/// Puts back what [`contents`] has returned.
+pub fn set_contents(bytes: &[u8]) {
+    // SAFETY: the file has held these bytes before.
+    unsafe { core::ptr::copy_nonoverlapping(bytes.as_ptr(), FILE.load(Relaxed) as *mut u8, bytes.len()) };
 }
 
 /// The number of a module by its key, the same in all processes of the run; none if there is no more room.

@@ -2,6 +2,14 @@
 //! runtime never goes through them.
 
 use core::arch::asm;
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// System calls go to the layer of runs in place instead of the kernel.
+pub static IS_EMULATED: AtomicBool = AtomicBool::new(false);
+
+unsafe extern "C" {
+    fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> isize;
+}
 
 /// A value that can be passed in a register.
 pub trait Word: Copy {
@@ -28,8 +36,12 @@ impl<T> Word for *mut T {
 ///
 /// # Safety
 /// As the kernel's call with this number and these arguments.
-#[inline(always)]
+#[inline(never)]
 pub unsafe fn syscall6(n: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
+    if IS_EMULATED.load(Relaxed) {
+        // SAFETY: the caller's promise.
+        return unsafe { dh_emulated_call(n, &[a, b, c, d, e, f]) };
+    }
     let result;
     // SAFETY: the kernel clobbers rcx and r11 only; what else happens is the caller's promise.
     unsafe {
@@ -104,4 +116,28 @@ pub fn gettid() -> i32 {
 pub fn getpid() -> i32 {
     // SAFETY: no arguments.
     unsafe { sys!(libc::SYS_getpid) as i32 }
+}
+
+/// Opens a file, whose path has two parts and ends in NUL, under this number.
+pub fn open_as(number: i32, first: &[u8], second: &[u8], flags: i32) -> bool {
+    let mut path = [0u8; libc::PATH_MAX as usize];
+    let Some(whole) = path.get_mut(..first.len() + second.len()) else {
+        return false;
+    };
+    let (start, end) = whole.split_at_mut(first.len());
+    start.copy_from_slice(first);
+    end.copy_from_slice(second);
+    // SAFETY: plain file calls on a path of ours.
+    unsafe {
+        let fd = sys!(libc::SYS_open, path.as_ptr(), flags | libc::O_CLOEXEC, 0i32);
+        if fd < 0 {
+            return false;
+        }
+        if fd == number as isize {
+            return sys!(libc::SYS_fcntl, fd, libc::F_SETFD, 0i32) >= 0;
+        }
+        let made = sys!(libc::SYS_dup2, fd, number);
+        sys!(libc::SYS_close, fd);
+        made >= 0
+    }
 }

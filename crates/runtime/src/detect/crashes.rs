@@ -4,7 +4,6 @@ use crate::base::real::real;
 use crate::detect::{observe, unseen};
 use crate::events::Place;
 use crate::os::ending::{CRASHES, die, finish, has_ended, set_handler};
-use crate::sched::switching;
 use crate::thread::{table, tls};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, ThreadId};
@@ -89,7 +88,6 @@ pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context
     unsafe {
         // The fault may be in the runtime, on the program's memory, and the handler need not return.
         crate::base::held::abandon_borrows();
-        let bound = switching::begins(context);
         // The kernel orders a handler after its installation, which any thread may have made.
         if let Some(t) = table::me_unsettled() {
             observe::told(t.id, ObjectKind::Descriptor, None);
@@ -97,8 +95,5 @@ pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context
         unseen::suspend();
         let run: extern "C" fn(c_int, *const siginfo_t, *mut c_void) = core::mem::transmute(handler);
         run(signal, info, context);
-        if bound {
-            switching::ends();
-        }
     }
 }

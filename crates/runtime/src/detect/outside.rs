@@ -293,8 +293,7 @@ pub unsafe fn set_handler(new: *const libc::sigaction, old: *mut libc::sigaction
 }
 
 extern "C" fn faulted(signal: c_int, info: *const siginfo_t, context: *mut ucontext_t) {
-    // SAFETY: the kernel's arguments.
-    if let_through(context) || unsafe { crate::sched::switching::comes_again(signal, info, context.cast()) } {
+    if let_through(context) {
         return;
     }
     match HANDLER.get() {

@@ -140,10 +140,8 @@ fn parts(range: Range<u64>) -> [(u64, u64); 4] {
 
 /// Forgets all accesses. Costs time for the pages that were touched, not for the range.
 pub fn clear_all() {
-    for (at, bytes) in ALL.into_iter().flat_map(parts) {
-        // SAFETY: shadow.
-        unsafe { give_back(at, bytes) };
-    }
+    // SAFETY: shadow.
+    crate::in_place::discarding(|| ALL.into_iter().flat_map(parts).for_each(|(at, bytes)| unsafe { give_back(at, bytes) }));
 }
 
 fn reserve(at: u64, bytes: u64) -> bool {

@@ -1,11 +1,9 @@
-//! The program's handlers of crashes, which the kernel calls: ours stands before them, since such a handler has to
-//! return in the kernel thread where it began (see `switching/faults.rs`).
+//! The program's handlers of crashes, which the kernel calls. Ours stands before them in runs that set traps for unseen code.
 
 use crate::base::held::Shared;
 use crate::base::real::real;
 use crate::detect::crashes::{self, run};
 use crate::detect::unseen;
-use crate::sched::switching;
 use core::cell::Cell;
 use core::ffi::c_void;
 use libc::{c_int, siginfo_t};
@@ -22,7 +20,7 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
     // SAFETY: the caller's actions.
     unsafe {
         let known = ACTIONS.get(signal as usize);
-        let Some(known) = known.filter(|_| switching::exchanges() || unseen::is_followed()) else {
+        let Some(known) = known.filter(|_| unseen::is_followed()) else {
             return set(signal, new, old);
         };
         let before = known.get();
@@ -55,9 +53,7 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
 extern "C" fn handle(signal: c_int, info: *const siginfo_t, context: *mut c_void) {
     // SAFETY: the kernel's arguments.
     unsafe {
-        if let Some(Some(action)) = ACTIONS.get(signal as usize).map(Cell::get)
-            && !switching::comes_again(signal, info, context)
-        {
+        if let Some(Some(action)) = ACTIONS.get(signal as usize).map(Cell::get) {
             if action.sa_flags & libc::SA_RESETHAND != 0 {
                 crashes::restore(signal);
             }

@@ -6,7 +6,6 @@ use crate::base::held::Held;
 use crate::base::real::real;
 use crate::base::{report, settings};
 use crate::os::launches::describe;
-use crate::thread::Thread;
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use deadheat_wire::plan::{PLAN_VARIABLE, RECORD_VARIABLE};
@@ -21,11 +20,10 @@ unsafe extern "C" {
 
 /// Makes the call, with an environment by which the new program is followed or is not, between leaving and, if it comes
 /// back, staying.
-unsafe fn replace(t: &Thread, launch: Launch, environment: Strings, call: impl FnOnce(Strings) -> c_int) -> c_int {
+unsafe fn replace(launch: Launch, environment: Strings, call: impl FnOnce(Strings) -> c_int) -> c_int {
     // SAFETY: the caller's environment.
     let own = unsafe { followed(environment) };
     let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
-    crate::sched::switching::go_home(t);
     crate::sched::state::scheduler().others.set(true);
     leaves();
     report::write(&Record::Launch(launch));
@@ -92,39 +90,39 @@ pub unsafe fn followed(environment: Strings) -> Option<Vec<*const c_char>> {
 }
 
 interpose! {
-    fn execve(t; path: *const c_char, arguments: Strings, environment: Strings) -> c_int {
+    fn execve(_t; path: *const c_char, arguments: Strings, environment: Strings) -> c_int {
         // SAFETY: the caller's arguments, here and below.
-        replace(t, describe(AT_FDCWD, path, arguments), environment, |environment| unsafe {
+        replace(describe(AT_FDCWD, path, arguments), environment, |environment| unsafe {
             real!(execve: fn(*const c_char, Strings, Strings) -> c_int)(path, arguments, environment)
         })
     }
-    fn execv(t; path: *const c_char, arguments: Strings) -> c_int {
+    fn execv(_t; path: *const c_char, arguments: Strings) -> c_int {
         // SAFETY: the caller's arguments.
-        replace(t, describe(AT_FDCWD, path, arguments), environ, |environment| unsafe {
+        replace(describe(AT_FDCWD, path, arguments), environ, |environment| unsafe {
             real!(execve: fn(*const c_char, Strings, Strings) -> c_int)(path, arguments, environment)
         })
     }
-    fn execvp(t; file: *const c_char, arguments: Strings) -> c_int {
+    fn execvp(_t; file: *const c_char, arguments: Strings) -> c_int {
         // SAFETY: the caller's arguments.
-        replace(t, describe(AT_FDCWD, file, arguments), environ, |environment| unsafe {
+        replace(describe(AT_FDCWD, file, arguments), environ, |environment| unsafe {
             real!(execvpe: fn(*const c_char, Strings, Strings) -> c_int)(file, arguments, environment)
         })
     }
-    fn execvpe(t; file: *const c_char, arguments: Strings, environment: Strings) -> c_int {
+    fn execvpe(_t; file: *const c_char, arguments: Strings, environment: Strings) -> c_int {
         // SAFETY: the caller's arguments, here and below.
-        replace(t, describe(AT_FDCWD, file, arguments), environment, |environment| unsafe {
+        replace(describe(AT_FDCWD, file, arguments), environment, |environment| unsafe {
             real!(execvpe: fn(*const c_char, Strings, Strings) -> c_int)(file, arguments, environment)
         })
     }
-    fn execveat(t; directory: c_int, path: *const c_char, arguments: Strings, environment: Strings, flags: c_int) -> c_int {
+    fn execveat(_t; directory: c_int, path: *const c_char, arguments: Strings, environment: Strings, flags: c_int) -> c_int {
         // SAFETY: the caller's arguments, here and below.
-        replace(t, describe(directory, path, arguments), environment, |environment| unsafe {
+        replace(describe(directory, path, arguments), environment, |environment| unsafe {
             real!(execveat: fn(c_int, *const c_char, Strings, Strings, c_int) -> c_int)(directory, path, arguments, environment, flags)
         })
     }
-    fn fexecve(t; fd: c_int, arguments: Strings, environment: Strings) -> c_int {
+    fn fexecve(_t; fd: c_int, arguments: Strings, environment: Strings) -> c_int {
         // SAFETY: the caller's arguments, here and below.
-        replace(t, describe(fd, core::ptr::null(), arguments), environment, |environment| unsafe {
+        replace(describe(fd, core::ptr::null(), arguments), environment, |environment| unsafe {
             real!(fexecve: fn(c_int, Strings, Strings) -> c_int)(fd, arguments, environment)
         })
     }

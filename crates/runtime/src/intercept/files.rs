@@ -68,7 +68,6 @@ fn has_writer(fd: c_int) -> bool {
 
 unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
     super::library_calls::before_path();
-    super::thread_state::looks_at(t, path);
     let writes = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) != libc::O_RDONLY;
     // SAFETY: the caller's path.
     if writes && !path.is_null() && unsafe { c_string(path) } != b"/dev/null" {

@@ -109,7 +109,6 @@ pub unsafe extern "C" fn fork() -> pid_t {
         point(Operation::External);
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
-        switching::go_home(t);
         // Handlers run now that others registered.
         observe::acquire_edge(t.id, ObjectKind::Once, &raw const REGISTERED as u64);
     }
@@ -143,9 +142,8 @@ pub unsafe extern "C" fn _Fork() -> pid_t {
 
 /// A call that makes a child which goes on where its parent does, with memory of its own.
 pub fn without_handlers(call: impl FnOnce() -> pid_t) -> pid_t {
-    if let Some(t) = me() {
+    if me().is_some() {
         point(Operation::External);
-        switching::go_home(t);
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
         crate::os::family::forks();
@@ -195,7 +193,6 @@ pub unsafe extern "C" fn clone(
     if let Some(t) = me() {
         t.frame.set(frame!());
         point(Operation::External);
-        switching::go_home(t);
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
         if flags & libc::CLONE_VM == 0 {

@@ -411,7 +411,7 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
                 super::library_calls::enter_kernel(t, number);
             }
         }
-        super::thread_state::comes(t, number as i64, a as i32);
+        crate::os::own_ids::system_call(number as i64);
     } else if crate::os::invocation::is_recorded() {
         crate::os::usage::system_call(number as i64, [a, b, c, d, e, f]);
     }

@@ -17,7 +17,6 @@ unsafe fn jumps(t: &Thread, buffer: *const c_void) {
     // SAFETY: the caller's buffer, filled by `setjmp` or `sigsetjmp`.
     unsafe {
         if *buffer.byte_add(MASK_SAVED_AT).cast::<c_int>() != 0 {
-            crate::sched::switching::go_home(t);
             t.mask.set(*buffer.byte_add(MASK_AT).cast::<u64>());
         }
     }

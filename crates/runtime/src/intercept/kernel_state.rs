@@ -261,7 +261,6 @@ macro_rules! opens {
             let is_hidden = crate::base::python::is_interpreter(t.frame.get().pc) && c_string(path) == b"/proc/self/status";
             let path = if is_hidden { c"".as_ptr() } else { path };
             super::library_calls::before_path();
-            super::thread_state::looks_at(t, path);
             usage::file(of_stream(mode), AT_FDCWD, path);
             if writes(mode) {
                 file_changes::attempt();

@@ -12,7 +12,7 @@ use crate::detect::{observe, unseen};
 use crate::memory::unwind;
 use crate::os::usage;
 use crate::sched::token::{point, wait};
-use crate::sched::{state, switching};
+use crate::sched::state;
 use crate::site::registration;
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, Thread};
@@ -134,9 +134,6 @@ fn keep_free(range: Range<u64>) {
 interpose! {
     fn dlopen(t; file: *const c_char, flags: c_int) -> *mut c_void {
         if !file.is_null() {
-            // What is in the library nobody has looked at.
-            switching::stop();
-            switching::go_home(t);
             usage::library(file);
         }
         let caller = t.frame.get().pc;

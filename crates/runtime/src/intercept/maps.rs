@@ -51,7 +51,6 @@ fn place_below_shadowed(address: *mut c_void, len: usize) -> Option<*mut c_void>
 /// # Safety
 /// As `mmap`.
 unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_int, offset: i64) -> *mut c_void {
-    super::thread_state::makes_code(prot);
     let call = |hint: *mut c_void| {
         // SAFETY: the caller's arguments.
         c_result(unsafe { sys!(libc::SYS_mmap, hint, len, prot, flags, fd, offset) }) as *mut c_void

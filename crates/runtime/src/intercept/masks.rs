@@ -35,7 +35,6 @@ interpose! {
         }
     }
     fn sigpending(t; set: *mut u64) -> c_int {
-        crate::sched::switching::go_home(t);
         let status = crate::base::real::real!(sigpending: fn(*mut u64) -> c_int)(set);
         if status == 0 {
             *set |= signals::pending(t) & t.mask.get();

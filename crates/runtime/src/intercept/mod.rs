@@ -44,6 +44,7 @@ mod guard;
 mod heap;
 mod jumps;
 mod kernel_state;
+mod keys;
 mod library_search;
 pub mod loader;
 mod look_ups;

@@ -4,7 +4,6 @@ use super::interpose;
 use crate::base::processor::{self, Mask};
 use crate::base::real::real;
 use crate::base::sys::sys;
-use crate::sched::switching;
 use crate::thread::Thread;
 use core::ffi::{c_char, c_void};
 use libc::{c_int, c_uint, pid_t, pthread_t, size_t};
@@ -53,7 +52,6 @@ interpose! {
         0
     }
     fn sched_getaffinity(t; process: pid_t, size: size_t, mask: *mut u8) -> c_int {
-        switching::go_home(t);
         let result = real!(sched_getaffinity: fn(pid_t, size_t, *mut u8) -> c_int)(process, size, mask);
         if result == 0 {
             tell(process, mask, size);
@@ -69,19 +67,15 @@ interpose! {
     }
     fn sched_setaffinity(t; process: pid_t, size: size_t, mask: *const u8) -> c_int {
         processor::release();
-        switching::stop();
-        switching::go_home(t);
         real!(sched_setaffinity: fn(pid_t, size_t, *const u8) -> c_int)(process, size, mask)
     }
     fn pthread_setaffinity_np(_t; thread: pthread_t, size: size_t, mask: *const u8) -> c_int {
         processor::release();
-        switching::stop();
         real!(pthread_setaffinity_np: fn(pthread_t, size_t, *const u8) -> c_int)(thread, size, mask)
     }
     // A thread that is made with it gets its processors by the library.
     fn pthread_attr_setaffinity_np(_t; attributes: *mut c_void, size: size_t, mask: *const u8) -> c_int {
         processor::release();
-        switching::stop();
         real!(pthread_attr_setaffinity_np: fn(*mut c_void, size_t, *const u8) -> c_int)(attributes, size, mask)
     }
     fn pthread_getattr_np(_t; thread: pthread_t, attributes: *mut c_void) -> c_int {
@@ -91,12 +85,15 @@ interpose! {
             && real!(pthread_attr_getaffinity_np: fn(*const c_void, size_t, *mut u8) -> c_int)(attributes, mask.len(), mask.as_mut_ptr()) == 0
             && let Some(all) = processor::told(0, &mask)
         {
-            real!(pthread_attr_setaffinity_np: fn(*mut c_void, size_t, *const u8) -> c_int)(attributes, size_of::<Mask>(), all.as_ptr().cast());
+            // The library has allocated the first of these sizes that the kernel takes. With another, it would allocate again, and
+            // the program's addresses would depend on whether it is pinned.
+            let fits = |size: &usize| sys!(libc::SYS_sched_getaffinity, 0i32, *size, mask.as_mut_ptr()) > 0;
+            let size = [32, 64].into_iter().find(fits).unwrap_or(size_of::<Mask>());
+            real!(pthread_attr_setaffinity_np: fn(*mut c_void, size_t, *const u8) -> c_int)(attributes, size, all.as_ptr().cast());
         }
         result
     }
     fn wordexp(t; words: *const c_char, expanded: *mut c_void, flags: c_int) -> c_int {
-        switching::go_home(t);
         let call = real!(wordexp: fn(*const c_char, *mut c_void, c_int) -> c_int);
         processor::lent(|| call(words, expanded, flags))
     }

@@ -41,6 +41,8 @@ hook! {
     fn dh_python_selected_test(t; buffer: *mut u8, capacity: usize) -> usize {
         crate::events::before_request(t);
         let Some(plan) = settings::plan() else { return 0 };
+        // The tests of a suite share the start-up, so none of them is charged for it.
+        crate::base::work::reset();
         token::bound(plan.hang_yields, plan.extension.ending);
         let node = python::selected(&plan.values).unwrap_or_default();
         // SAFETY: the launcher's buffer.

@@ -6,12 +6,11 @@ use crate::base::sys::{c_result, fail, getpid, sys};
 use crate::detect::{crashes, kernel_edges, observe, outside};
 use crate::os::signals::{self, Handler, bit};
 use crate::os::{clock, ending, timers};
-use crate::sched::switching;
 use crate::sched::token::point;
 use crate::thread::{Thread, table};
 use alloc::rc::Rc;
 use core::ffi::c_void;
-use deadheat_model::{ObjectKind, Operation, ThreadId};
+use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, c_uint, itimerval, pthread_t, timeval};
 
 /// The handler that the kernel has for a signal; `None` for the default.
@@ -94,7 +93,6 @@ fn to_thread(t: &Thread, pthread: pthread_t, signal: c_int, code: c_int, value: 
         return libc::EINVAL;
     }
     if signals::synchronous(signal) {
-        comes_itself(t, target);
         // SAFETY: a signal to a thread of ours.
         return unsafe { -(sys!(libc::SYS_tgkill, getpid(), target.kernel_id.get(), signal) as c_int) };
     }
@@ -103,15 +101,6 @@ fn to_thread(t: &Thread, pthread: pthread_t, signal: c_int, code: c_int, value: 
     point(Operation::Continue);
     signals::deliver(t);
     0
-}
-
-/// The kernel is about to call a handler in a thread.
-fn comes_itself(t: &Thread, target: &Thread) {
-    if t.id == target.id {
-        switching::go_home(t);
-    } else {
-        switching::recall(target);
-    }
 }
 
 interpose! {
@@ -146,7 +135,6 @@ interpose! {
     }
     fn raise(t; signal: c_int) -> c_int {
         if signals::synchronous(signal) {
-            switching::go_home(t);
             return c_result(sys!(libc::SYS_tgkill, getpid(), t.kernel_id.get(), signal)) as c_int;
         }
         kernel_edges::sends_signal(t, signal);
@@ -164,13 +152,6 @@ interpose! {
         let unhandled = signals::handler(signal).address == libc::SIG_DFL
             && table::threads().any(|o| o.mask.get() & bit(signal) == 0);
         if !inside || unhandled {
-            if signals::synchronous(signal) {
-                // The kernel takes the process's first thread, if that does not block it.
-                switching::go_home(t);
-                if let Some(main) = table::thread(ThreadId::MAIN) {
-                    switching::recall(main);
-                }
-            }
             let result = c_result(sys!(libc::SYS_kill, pid, signal)) as c_int;
             point(Operation::External);
             // Whether the process is still there, say.
@@ -203,12 +184,7 @@ interpose! {
                 signals::deliver(t);
                 0
             }
-            target => {
-                if let Some(target) = target {
-                    comes_itself(t, target);
-                }
-                c_result(sys!(libc::SYS_tgkill, pid, thread, signal)) as c_int
-            }
+            _ => c_result(sys!(libc::SYS_tgkill, pid, thread, signal)) as c_int,
         }
     }
     fn alarm(t; seconds: c_uint) -> c_uint {

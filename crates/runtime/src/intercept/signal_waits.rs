@@ -27,7 +27,6 @@ unsafe fn wait_in(t: &Thread, set: u64, info: *mut siginfo_t, deadline: Option<u
             }
             return Ok(signal);
         }
-        crate::sched::switching::go_home(t);
         // SAFETY: the caller's buffer, our set.
         let signal = unsafe { sys!(libc::SYS_rt_sigtimedwait, &raw const set, info, &raw const zero, 8usize) };
         if signal > 0 {
@@ -101,7 +100,6 @@ interpose! {
     }
     fn sigsuspend(t; mask: *const u64) -> c_int {
         point(Operation::External);
-        crate::sched::switching::go_home(t);
         let old = t.mask.get();
         t.mask.set(*mask);
         signals::collect();

@@ -106,8 +106,8 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 return None;
             }
             libc::SYS_arch_prctl => {
-                if let Some(t) = crate::sched::running::me() {
-                    super::segments::comes(t, fd);
+                if crate::sched::running::me().is_some() {
+                    super::segments::refuse_gs(fd);
                 }
                 return None;
             }
@@ -132,7 +132,6 @@ unsafe fn copy(number: c_long, arguments: [usize; 5]) -> c_int {
 unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) -> Option<isize> {
     if number == libc::SYS_sched_setaffinity {
         processor::release();
-        crate::sched::switching::stop();
         return None;
     }
     // SAFETY: the caller's arguments; what succeeds had a mask of so many bytes.

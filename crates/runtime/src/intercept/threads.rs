@@ -13,7 +13,7 @@ use crate::base::sys::{gettid, sys};
 use crate::detect::{journal, lock_order, misuse, observe};
 use crate::os::clock;
 use crate::sched::token::{self, point, wait};
-use crate::sched::{cancel, state, stuck, switching};
+use crate::sched::{cancel, state, stuck};
 use crate::systematic::{self, Intent};
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{NEVER, StartRoutine, Thread, table, tls};
@@ -28,8 +28,6 @@ use libc::{c_int, pthread_attr_t, pthread_t, timespec};
 
 /// Rounds of key destructors that glibc runs.
 const ROUNDS: u32 = 4;
-/// Keys that it has.
-const KEYS: libc::pthread_key_t = 1024;
 /// Stack size when neither attributes nor limits tell.
 const USUAL_STACK: u64 = 8 << 20;
 
@@ -50,7 +48,7 @@ unsafe extern "C" {
 pub fn adopt_main(main: &Thread) {
     // SAFETY: harmless calls of libc that are not interposed; the mask is eight bytes.
     unsafe {
-        libc::pthread_key_create(KEY.as_ptr(), Some(last_destructor));
+        super::keys::pthread_key_create(KEY.as_ptr(), Some(last_destructor));
         // It usually ends by `exit`, but may leave or be cancelled like any other.
         libc::pthread_setspecific(KEY.get(), (&raw const *main).cast());
         sys!(
@@ -88,7 +86,6 @@ fn adopt(t: &Thread) {
         t.gone_word.set(word);
     }
     crate::os::ending::alternate_stack(t, t.alternate.get());
-    switching::adopt(t);
 }
 
 extern "C" fn begin(record: *mut c_void) -> *mut c_void {
@@ -138,12 +135,12 @@ fn comes_again_behind_others(t: &Thread) -> bool {
     // SAFETY: any number below the limit may be asked for; the keys that are deleted are ours.
     unsafe {
         let own = t.last_key.take().inspect(|key| _ = libc::pthread_key_delete(*key));
-        let mut higher = own.unwrap_or(KEY.get()) + 1..KEYS;
+        let mut higher = own.unwrap_or(KEY.get()) + 1..super::keys::limit();
         let Some(highest) = higher.rfind(|key| !libc::pthread_getspecific(*key).is_null()) else {
             return false;
         };
         let (mut key, mut lower) = (0, Vec::new());
-        while t.last_key.get().is_none() && libc::pthread_key_create(&mut key, Some(last_destructor)) == 0 {
+        while t.last_key.get().is_none() && super::keys::pthread_key_create(&mut key, Some(last_destructor)) == 0 {
             if key > highest {
                 t.last_key.set(Some(key));
                 libc::pthread_setspecific(key, (&raw const *t).cast());
@@ -209,7 +206,6 @@ pub unsafe fn create(
     crate::events::before_thread(t);
     crate::concolic::sharing::thread_starts();
     point(Operation::Create);
-    switching::go_home(t);
     crate::detect::functions::creates();
     reap();
     let stamp = state::next_stamp();
@@ -222,7 +218,6 @@ pub unsafe fn create(
         child.argument.set(argument);
         child.mask.set(t.mask.get());
         child.alternate.set(crate::os::ending::new_stack());
-        switching::make_room(child);
         let mut size = stack_limit() as usize;
         if !attributes.is_null() {
             let mut state = 0;
@@ -236,8 +231,9 @@ pub unsafe fn create(
         let create = real!(pthread_create: fn(*mut pthread_t, *mut pthread_attr_t, StartRoutine, *mut c_void) -> c_int);
         // It calls `calloc`, which may be the program's and synchronise. The child cannot be scheduled before it exists.
         child.wait.set(Wait::Sleep);
-        let result =
-            token::without_preemption(|| create(pthread, attributes, begin, (&raw const *child).cast_mut().cast()));
+        let create = || create(pthread, attributes, begin, (&raw const *child).cast_mut().cast());
+        let (result, fiber) = crate::in_place::fibers::creating(|| token::without_preemption(create));
+        child.fiber.set(fiber);
         child.wait.set(Wait::None);
         if child.detached.get() {
             libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
@@ -250,7 +246,6 @@ pub unsafe fn create(
         }
         if result != 0 {
             crate::os::ending::give_back_stack(child);
-            switching::give_room_back(child);
             table::all().remove_last();
             return result;
         }

@@ -18,6 +18,9 @@ static TABLE: Shared<Cell<Option<&'static Table>>> = Shared::cell(None);
 
 /// Makes the table that this process's forks share.
 pub fn create() {
+    if TABLE.get().is_some() {
+        return;
+    }
     let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE;
     // SAFETY: a new mapping of zeroes that replaces nothing and is never removed.
     unsafe {

@@ -22,8 +22,8 @@ pub const CRASHES: [i32; 7] = [
     libc::SIGTRAP,
     libc::SIGSYS,
 ];
-/// Size of the stacks that crash handlers run on, and kernel threads that wait apart.
-pub const ALTERNATE: usize = 64 << 10;
+/// Size of the stacks that crash handlers run on.
+const ALTERNATE: usize = 64 << 10;
 
 static ENDED: AtomicBool = AtomicBool::new(false);
 
@@ -52,12 +52,7 @@ pub fn new_stack() -> *mut u8 {
 
 /// A thread ends; the next one is created only after it is gone.
 pub fn give_back_stack(t: &Thread) {
-    keep_stack(t.alternate.replace(core::ptr::null_mut()));
-}
-
-/// Keeps a stack for the next thread.
-pub fn keep_stack(stack: *mut u8) {
-    STACKS.borrow_mut().push(stack);
+    STACKS.borrow_mut().push(t.alternate.replace(core::ptr::null_mut()));
 }
 
 /// Whether a signal is one of those whose default tells of a crash.

@@ -11,10 +11,9 @@ use crate::base::sys::{errno, getpid, set_errno, sys};
 use crate::events;
 use crate::os::ending;
 use crate::sched::state::scheduler;
-use crate::sched::switching;
 use crate::sched::trail::Event;
 use crate::thread::wait::Wait;
-use crate::thread::{Thread, table};
+use crate::thread::{Thread, registers, table};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ffi::c_void;
@@ -91,6 +90,9 @@ pub fn event_descriptor() -> i32 {
 
 /// Makes the event descriptor, out of the way of the program's numbers.
 fn open_event() {
+    if let Some(fd) = crate::in_place::event_descriptor() {
+        return EVENT.store(fd, Relaxed);
+    }
     // SAFETY: plain descriptor calls.
     unsafe {
         let flags = libc::EFD_NONBLOCK | libc::EFD_CLOEXEC;
@@ -214,8 +216,6 @@ pub fn watched(signal: i32) -> bool {
 /// The program reads these signals from a descriptor: those that are pending, or come while they are blocked, are the
 /// kernel's, which shows them there.
 pub fn watch(set: u64) {
-    // Who reads is shown what is pending for its kernel thread.
-    switching::stop();
     let signals = &*SIGNALS;
     signals.watched.update(|old| old | set);
     let mut moved = signals.process.take();
@@ -393,7 +393,6 @@ pub fn set_mask(t: &Thread, mask: u64) -> u64 {
     let old = t.mask.get();
     let mask = mask & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP));
     if mask != old {
-        switching::go_home(t);
     }
     t.mask.set(mask);
     let mask = kernel_mask(mask);
@@ -438,7 +437,6 @@ fn run(t: &Thread, signal: i32) {
             ending::finish(deadheat_wire::record::EndKind::Signal(signal), None);
             ending::die(signal);
         }
-        switching::go_home(t);
         // SAFETY: lets the kernel act: stop, or nothing.
         unsafe { sys!(libc::SYS_tgkill, getpid(), t.kernel_id.get(), signal) };
         return;
@@ -468,7 +466,7 @@ fn run(t: &Thread, signal: i32) {
     // SAFETY: the program's handler, called as the kernel would; it may never return (siglongjmp).
     let function: Function = unsafe { core::mem::transmute(handler.address) };
     let (info, context): (*mut c_void, *mut c_void) = (info.as_mut_ptr().cast(), context.as_mut_ptr().cast());
-    let alternate = alternate_stack(t, handler.flags);
+    let alternate = alternate_stack(handler.flags);
     let before = t.alternate_stack.get();
     match alternate {
         Some(stack) => {
@@ -480,13 +478,12 @@ fn run(t: &Thread, signal: i32) {
                 set_alternate_stack(&NO_STACK);
             }
             // SAFETY: the program gave this memory for it, and nothing runs there.
-            switching::keeping(|| unsafe { call_on(high, function, signal, info, context) });
+            registers::keeping(|| unsafe { call_on(high, function, signal, info, context) });
             if disarms {
-                switching::go_home(t);
                 set_alternate_stack(&stack);
             }
         }
-        None => switching::keeping(|| function(signal, info, context)),
+        None => registers::keeping(|| function(signal, info, context)),
     }
     t.alternate_stack.set(before);
     ending::expect_time_limit(false);
@@ -518,12 +515,10 @@ fn set_alternate_stack(stack: &libc::stack_t) {
 }
 
 /// The stack that the program gave for handlers like this one, if the thread is not on it already.
-fn alternate_stack(t: &Thread, flags: i32) -> Option<libc::stack_t> {
+fn alternate_stack(flags: i32) -> Option<libc::stack_t> {
     if flags & libc::SA_ONSTACK == 0 {
         return None;
     }
-    // The kernel knows it by its own thread.
-    switching::go_home(t);
     let mut stack = NO_STACK;
     // SAFETY: the kernel fills our own structure.
     unsafe { sys!(libc::SYS_sigaltstack, 0usize, &raw mut stack) };

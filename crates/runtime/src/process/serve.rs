@@ -12,9 +12,11 @@
 
 pub mod checkpoint;
 mod command;
+pub mod worker;
 
 use crate::base::real::real;
-use crate::base::sys::{exit_group, getpid, say, sys};
+use crate::base::sys::{exit_group, getpid, open_as, say, sys};
+use crate::in_place::Origin;
 use command::Command;
 use core::arch::asm;
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
@@ -55,12 +57,16 @@ pub unsafe fn begin(patches: Patches, arguments: *const *const c_char) {
     if !crate::site::ahead::patch(patches) {
         exit_group(crate::base::settings::REFUSED);
     }
-    on_own_stack(&mut Connection {
+    let mut connection = Connection {
         socket: SOCKET,
         note: NOTE,
         // SAFETY: the caller's promise.
         command: Some(unsafe { Command::at(arguments) }),
-    });
+        worker: None,
+    };
+    on_own_stack(&mut connection);
+    // SAFETY: the process was just forked.
+    unsafe { connection.become_worker() };
 }
 
 /// How a server talks to the tool.
@@ -70,6 +76,21 @@ struct Connection {
     note: i32,
     /// Where each run's command is put; none if the runs keep the server's, and its files ([`checkpoint`]).
     command: Option<Command>,
+    /// In a fork that is to be a worker: its origin and its directory.
+    worker: Option<(Origin, &'static [u8])>,
+}
+
+impl Connection {
+    /// Makes this process a worker, if it was forked for that. Returns at the start of each run.
+    ///
+    /// # Safety
+    /// It was just forked.
+    unsafe fn become_worker(self) {
+        if let (Some((origin, directory)), command) = (self.worker, self.command) {
+            // SAFETY: the caller's promise.
+            unsafe { worker::begin(worker::Setup { origin, directory, command }) };
+        }
+    }
 }
 
 /// Serves on a stack of its own; returns in the process of a run.
@@ -150,15 +171,26 @@ unsafe extern "C" fn serve(connection: &mut Connection) {
             if !length(socket).is_some_and(takes) {
                 exit_group(crate::base::settings::REFUSED);
             }
-            let pid = fork();
+            let origin = (input == b"\0").then(Origin::here);
+            let pid = match origin {
+                Some(_) => sys!(libc::SYS_clone, libc::CLONE_PARENT | libc::SIGCHLD, 0usize) as i32,
+                None => fork(),
+            };
             if pid == 0 {
                 set(TOOL_ENDED, &before.action, core::ptr::null_mut());
                 set(libc::SIGCHLD, &before.child_action, core::ptr::null_mut());
                 // The tool may have mounted a fresh overlay there.
                 sys!(libc::SYS_chdir, working_directory.as_ptr());
-                let files = connection.command.is_some().then_some((directory, input));
-                begin_run(files, own, before.mask);
+                connection.worker = origin.map(|origin| (origin, &*directory.to_vec().leak()));
+                if origin.is_none() {
+                    begin_run(connection.command.is_some().then_some((directory, input)), own);
+                }
+                sys!(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const before.mask, 0usize, 8usize);
                 return;
+            }
+            if origin.is_some() {
+                answer(socket, &pid.to_ne_bytes());
+                continue;
             }
             if pid < 0 {
                 // The tool starts the run by itself, and says what is amiss.
@@ -273,7 +305,7 @@ fn ended(first: i32) -> i32 {
 }
 
 /// Makes a process that was just forked one that was started by itself. `files` are its directory and its standard input.
-fn begin_run(files: Option<(&[u8], &[u8])>, server: i32, mask: u64) {
+fn begin_run(files: Option<(&[u8], &[u8])>, server: i32) {
     // SAFETY: system calls on buffers of this frame.
     unsafe {
         sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, libc::SIGKILL, 0i32, 0i32, 0i32);
@@ -290,34 +322,6 @@ fn begin_run(files: Option<(&[u8], &[u8])>, server: i32, mask: u64) {
             say("deadheat: the files of the run cannot be opened");
             exit_group(crate::base::settings::REFUSED);
         }
-        sys!(
-            libc::SYS_rt_sigprocmask,
-            libc::SIG_SETMASK,
-            &raw const mask,
-            0usize,
-            8usize
-        );
-    }
-}
-
-/// Opens a file, whose path has two parts and ends in NUL, under this number.
-fn open_as(number: i32, first: &[u8], second: &[u8], flags: i32) -> bool {
-    let mut path = [0u8; LONGEST_PATH];
-    let Some(whole) = path.get_mut(..first.len() + second.len()) else {
-        return false;
-    };
-    let (start, end) = whole.split_at_mut(first.len());
-    start.copy_from_slice(first);
-    end.copy_from_slice(second);
-    // SAFETY: plain file calls on a path of ours.
-    unsafe {
-        let fd = sys!(libc::SYS_open, path.as_ptr(), flags | libc::O_CLOEXEC, 0i32);
-        if fd < 0 {
-            return false;
-        }
-        let made = sys!(libc::SYS_dup2, fd, number);
-        sys!(libc::SYS_close, fd);
-        made >= 0
     }
 }
 

@@ -18,8 +18,10 @@ use crate::detect::{crashes, observe};
 use crate::os::ending::refuse;
 use crate::os::{clock, invocation};
 use crate::process::self_check::{libraries, self_check};
-use crate::sched::{state, switching, token};
+use crate::process::serve::worker;
+use crate::sched::{state, token};
 use crate::site::registration;
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -27,6 +29,7 @@ use deadheat_wire::plan;
 use deadheat_wire::plan::{Plan, PlanError};
 #[cfg(not(test))]
 use deadheat_wire::record::{Notice, Record};
+use deadheat_wire::server::start_up_plan;
 use libc::{c_char, c_int};
 
 #[unsafe(link_section = ".preinit_array")]
@@ -105,7 +108,7 @@ fn clear_stack() {
 
 /// The plan in the file at `path`, which ends in NUL.
 fn read_plan(path: &[u8]) -> Plan {
-    let Some(bytes) = read(path) else {
+    let Some(bytes) = worker::plan().map(Cow::Borrowed).or_else(|| read(path).map(Cow::Owned)) else {
         refuse("the plan cannot be read")
     };
     let served = bytes.strip_prefix(&deadheat_wire::server::CHECKPOINT_MAGIC);
@@ -113,7 +116,7 @@ fn read_plan(path: &[u8]) -> Plan {
         crate::process::serve::checkpoint::prepare(path);
     }
     match Plan::decode(served.unwrap_or(&bytes)) {
-        Ok(plan) => plan,
+        Ok(plan) => worker::awaits_snapshot().then(|| start_up_plan(&plan)).flatten().unwrap_or(plan),
         Err(PlanError::Version(tools)) => refuse(&format!(
             "the program was built by another version of deadheat (layout {}, the tool's is {tools}): build it again",
             deadheat_wire::VERSION
@@ -182,8 +185,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     let is_checked = checked.is_some();
     let images = checked.unwrap_or_else(images::loaded);
     let opaque = crate::base::system_libraries::opaque(&images);
-    let seen = opaque.is_empty();
-    if !seen {
+    if !opaque.is_empty() {
         crate::os::inside::unseen_code();
     }
     crate::os::family::announce(None, opaque.clone());
@@ -200,14 +202,6 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     observe::start(plan);
     crate::detect::unseen::add_libraries(&images, &opaque);
     registration::attach_all();
-    if seen
-        && plan
-            .exchanges
-            .as_ref()
-            .is_some_and(|program| *program == crate::memory::executable())
-    {
-        switching::start(main);
-    }
     if state::scheduler().others.get() || crate::os::peer::present() {
         crate::process::start_up::end();
     }

@@ -338,8 +338,6 @@ pub fn begin(t: &Thread) {
 
 /// The last thing a thread does: gives the token up for good. Returns without it.
 pub fn end(t: &Thread) {
-    switching::go_home(t);
-    switching::give_room_back(t);
     let s = scheduler();
     progress();
     if table::live() == 1 {

@@ -9,7 +9,7 @@ use crate::site::{
 use alloc::vec::Vec;
 use core::ops::Range;
 use deadheat_model::{SiteId, SiteKind};
-use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_SIZE, UNIT_UNSEEN_ASSEMBLY};
+use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_SIZE};
 use deadheat_wire::plan::{Mode, Stop, Targets};
 use deadheat_wire::record::Record;
 
@@ -46,9 +46,6 @@ fn register(tables: &ModuleTables) {
         return;
     }
     let flags = unit_flags(range(tables.units));
-    if flags & (UNIT_OPAQUE_ASSEMBLY | UNIT_UNSEEN_ASSEMBLY) != 0 {
-        crate::sched::switching::stop();
-    }
     registry
         .has_assembly_accesses
         .update(|old| old | (flags & UNIT_ASSEMBLY_ACCESSES != 0));

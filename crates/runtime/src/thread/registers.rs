@@ -25,7 +25,7 @@ pub struct Registers {
 /// Bytes of that room: the compacted form of the components of [`COMPONENTS`], with what aligning them may take.
 const VECTORS: u64 = 3072;
 /// x87, SSE, AVX, AVX-512. Not AMX nor the keys of protected memory: a program has to ask for them.
-const COMPONENTS: u32 = 0xe7;
+pub const COMPONENTS: u32 = 0xe7;
 
 impl Registers {
     /// Without room.
@@ -38,20 +38,33 @@ impl Registers {
         }
     }
 
-    /// Takes the top of a block of zeroes for vector registers; where a stack in the rest of it begins.
+    /// Takes the top of a block for vector registers.
     ///
     /// # Safety
     /// The block is larger than that and stays the thread's own.
-    pub unsafe fn take_room(&mut self, block: *mut u8, size: usize) -> u64 {
+    pub unsafe fn take_room(&mut self, block: *mut u8, size: usize) {
         self.vectors = (block as u64 + size as u64 - VECTORS) & !63;
         /// Offset and size of the header, which `xrstor` demands to be zero where it means nothing.
         const HEADER: (u64, usize) = (512, 64);
         // SAFETY: within the block.
         unsafe { core::ptr::write_bytes((self.vectors + HEADER.0) as *mut u8, 0, HEADER.1) };
-        self.vectors
     }
 
-    /// Whether they are saved: the thread neither runs nor waits in its own kernel thread.
+    /// Makes these the registers of a thread that calls `function` with `argument`, on the stack that ends with `frame`. `modes` are its
+    /// MXCSR and its x87 control word, unless it has the usual ones.
+    pub fn begin_with(&mut self, frame: &mut [u64; 8], function: usize, argument: *mut c_void, modes: Option<(u32, u16)>) {
+        let (vector_modes, x87_modes) = modes.unwrap_or((0x1f80, 0x37f));
+        let modes = u64::from(vector_modes) | u64::from(x87_modes) << 32;
+        *frame = [modes, 0, 0, 0, function as u64, argument as u64, 0, dh_begin as *const () as u64];
+        (self.stack, self.whole) = (frame.as_ptr() as u64, 0);
+    }
+
+    /// The saved stack pointer.
+    pub fn stack_pointer(&self) -> u64 {
+        self.stack
+    }
+
+    /// Whether they are saved, because the thread does not run.
     pub fn are_saved(&self) -> bool {
         self.stack != 0
     }
@@ -92,15 +105,6 @@ pub fn thread_pointer() -> u64 {
     pointer
 }
 
-/// Changes the FS base.
-///
-/// # Safety
-/// It is a thread's, and nothing is asked of the one before.
-pub unsafe fn set_thread_pointer(pointer: u64) {
-    // SAFETY: as demanded.
-    unsafe { asm!("wrfsbase {}", in(reg) pointer, options(nostack, preserves_flags)) };
-}
-
 /// Room for [`COMPONENTS`] as `xsave` lays them out.
 #[repr(C, align(64))]
 struct Components([u8; 4096]);
@@ -127,20 +131,6 @@ pub fn keeping(call: impl FnOnce()) {
     }
 }
 
-macro_rules! save {
-    () => {
-        concat!(
-            "push rbp; push rbx; push r12; push r13; push r14; push r15\n",
-            "sub rsp, 8; stmxcsr [rsp]; fnstcw [rsp + 4]\n",
-            "mov r8d, edx\n",
-            "mov [rdi + {whole}], ecx\n",
-            "jecxz 8f\n",
-            "mov r9, [rdi + {vectors}]; mov eax, {components}; xor edx, edx; xsavec64 [r9]\n",
-            "8: mov [rdi + {stack}], rsp",
-        )
-    };
-}
-
 global_asm!(
     ".pushsection .rodata.dh_untouched,\"a\",@progbits",
     // All components as at the start of a program.
@@ -150,12 +140,18 @@ global_asm!(
     ".quad 0, 0x8000000000000000, 0, 0, 0, 0, 0, 0",
     ".popsection",
     ".pushsection .text.dh_exchange,\"ax\",@progbits",
-    // rdi: who stops, and ecx whether in a statement; rsi: who goes on, for whom its own call returns edx.
+    // rdi: who stops, and edx whether in a statement; rsi: who goes on.
     ".hidden dh_exchange",
     ".globl dh_exchange",
     ".type dh_exchange,@function",
     "dh_exchange:",
-    save!(),
+    "push rbp; push rbx; push r12; push r13; push r14; push r15",
+    "sub rsp, 8; stmxcsr [rsp]; fnstcw [rsp + 4]",
+    "mov [rdi + {whole}], edx",
+    "mov ecx, edx",
+    "jecxz 8f",
+    "mov r9, [rdi + {vectors}]; mov eax, {components}; xor edx, edx; xsavec64 [r9]",
+    "8: mov [rdi + {stack}], rsp",
     "2:",
     "or ecx, [rsi + {whole}]",
     "jecxz 3f",
@@ -172,35 +168,21 @@ global_asm!(
     "wrfsbase rax",
     "mov rsp, [rsi + {stack}]",
     "mov qword ptr [rsi + {stack}], 0",
-    "mov eax, r8d",
     "fldcw [rsp + 4]; ldmxcsr [rsp]; add rsp, 8",
     "pop r15; pop r14; pop r13; pop r12; pop rbx; pop rbp",
     "ret",
-    // rdi: who goes on; esi: what its own call returns.
+    // rdi: who goes on.
     ".hidden dh_go_on",
     ".globl dh_go_on",
     ".type dh_go_on,@function",
     "dh_go_on:",
-    "mov r8d, esi",
     "mov rsi, rdi",
     "mov ecx, 1",
     "jmp 2b",
-    // rdi: who stops; rsi: top of another stack; rdx: what runs there with rcx and r8 as its arguments.
-    ".hidden dh_leave",
-    ".globl dh_leave",
-    ".type dh_leave,@function",
-    "dh_leave:",
-    "mov r10, rdx",
-    "mov r11, r8",
-    "mov [rsi - 8], rcx",
-    "mov ecx, 1",
-    save!(),
-    "mov rsp, rsi",
-    "mov rdi, [rsi - 8]",
-    "mov rsi, r11",
-    "xor ebp, ebp",
-    "call r10",
-    "ud2",
+    ".hidden dh_begin",
+    ".globl dh_begin",
+    "dh_begin:",
+    "mov rdi, rbx; jmp r12",
     ".popsection",
     stack = const offset_of!(Registers, stack),
     pointer = const offset_of!(Registers, thread_pointer),
@@ -210,18 +192,10 @@ global_asm!(
 );
 
 unsafe extern "C" {
+    fn dh_begin();
     /// Saves the registers of who stops (if in a statement, not in a call, also those that calls change) and loads those
-    /// of who goes on, whose own call returns `result`. Returns when somebody goes on with those saved, with that one's
-    /// `result`.
-    pub fn dh_exchange(stops: *mut Registers, goes_on: *mut Registers, result: u32, in_statement: u32) -> u32;
+    /// of who goes on. Returns when somebody goes on with those saved.
+    pub fn dh_exchange(stops: *mut Registers, goes_on: *mut Registers, in_statement: u32);
     /// Loads registers.
-    pub fn dh_go_on(goes_on: *mut Registers, result: u32) -> !;
-    /// Saves the registers of who stops, then calls a function, which does not return, on another stack.
-    pub fn dh_leave(
-        stops: *mut Registers,
-        stack: u64,
-        then: unsafe extern "C" fn(*mut c_void, *mut c_void) -> !,
-        first: *mut c_void,
-        second: *mut c_void,
-    ) -> u32;
+    pub fn dh_go_on(goes_on: *mut Registers) -> !;
 }

@@ -103,7 +103,7 @@ pub fn make_room_for_waiters(threads: usize) {
     const SET_SLOTS: i32 = 1;
     const FEWEST: usize = 256;
     static SLOTS: Shared<Cell<usize>> = Shared::cell(FEWEST);
-    if threads > SLOTS.get() {
+    if threads > SLOTS.get() && !crate::base::sys::IS_EMULATED.load(core::sync::atomic::Ordering::Relaxed) {
         SLOTS.update(|old| old * 16);
         // SAFETY: plain values. Other kernels refuse, and need nothing.
         unsafe { sys!(libc::SYS_prctl, PR_FUTEX_HASH, SET_SLOTS, SLOTS.get(), 0usize, 0usize) };

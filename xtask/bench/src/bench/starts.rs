@@ -1,5 +1,5 @@
 //! How many runs of a small program are made in a second, on one core: by itself, started by the tool one by one, forked
-//! by a server of runs, and so with threads exchanged in user space; and what a switch between two threads costs that
+//! by a server of runs, and in place; and what a switch between two threads costs that
 //! do nothing else, by the kernel and in user space. The tool's own part is an example of `confirm`, which makes the runs as a hunt does.
 
 use std::error::Error;
@@ -33,7 +33,7 @@ pub type Rate = [f64; 3];
 /// What was measured in each round.
 #[derive(Default)]
 pub struct Rates {
-    /// By itself, one by one, by a server, by one and in user space.
+    /// By itself, one by one, by a server, and in place.
     pub runs: [Vec<Rate>; 4],
     /// Switches by the kernel and in user space: of threads that yield, then of those with a condition variable.
     pub switches: [Vec<Rate>; 4],
@@ -72,8 +72,8 @@ pub fn measure(directory: &Path, rounds: usize) -> Result<Rates, Box<dyn Error>>
             command
         };
         let by_tool = |way| of(&deadheat, RUNS, way);
-        let switching = |program: &PathBuf| ["served", "exchanged"].map(|way| of(program, RUNS_OF_TURNS, way));
-        let commands = [itself, by_tool("alone"), by_tool("served"), by_tool("exchanged")];
+        let switching = |program: &PathBuf| ["served", "in-place"].map(|way| of(program, RUNS_OF_TURNS, way));
+        let commands = [itself, by_tool("alone"), by_tool("served"), by_tool("in-place")];
         let ways = turns.each_ref().map(switching);
         let all = rates.runs.iter_mut().chain(&mut rates.switches);
         for (rate, command) in all.zip(commands.iter().chain(ways.as_flattened())) {

@@ -114,7 +114,7 @@ fn throughput(text: &mut String, rates: &Rates) {
     let _ = writeln!(
         text,
         "\n## Runs of a small program in a second, on one core\n\nIn brackets: in a second of processor time.\n\n| native, by itself \
-         | started one by one | forked by a server | and switching in user space | at least |\n|---|---|---|---|---|\n\
+         | started one by one | forked by a server | in place | at least |\n|---|---|---|---|---|\n\
          | {}{under} | {RUNS:.0} |",
         cells.join(" | ")
     );

@@ -187,6 +187,7 @@ fn hunt(
         // A backtrace costs a Rust program that panics more than all the rest.
         command.env("RUST_BACKTRACE", "0").current_dir(&directory);
         command.envs(std::env::var_os(PRELOAD).map(|library| ("LD_PRELOAD", library)));
+        command.envs(job.checks_in_place.then_some(("DEADHEAT_IN_PLACE", "check")));
         command.envs(job.clang.iter().map(|clang| (CLANG, clang)));
         Ok(command)
     };

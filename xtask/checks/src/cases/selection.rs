@@ -70,6 +70,8 @@ pub struct Job<'a> {
     pub frontend: Option<&'a str>,
     /// It is hunted with each seed below this.
     pub seeds: u64,
+    /// Whether its runs in place are compared with their snapshots and with fresh processes.
+    pub checks_in_place: bool,
     /// Whether it runs as in a container without privileges.
     pub restricted: bool,
     /// Whether a library synchronises unseen, so that candidates may be surplus or stay unproven.
@@ -180,6 +182,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                     level,
                     frontend: None,
                     seeds: options.seeds(case),
+                    checks_in_place: options.cross_section && (1..=2).contains(&(name_hash(case) % 5)),
                     restricted: options.restricted || options.cross_section && sampled && !options.sample,
                     opaque: options.opaque,
                     clang: options.clang.clone(),

@@ -11,7 +11,6 @@ use crate::findings::describe::Names;
 use crate::options::Options;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::explored_input::{changed, complete_connections};
-use crate::program::known_code;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
@@ -384,7 +383,6 @@ impl Explorer<'_> {
                 stage.leave_network(records);
                 stage.serve(records);
             }
-            known_code::exchange_threads(&mut self.plain, records);
         } else if records.processes.len() > 1 || records.ended.as_ref().is_some_and(|ended| ended.others) {
             for stage in stages {
                 stage.isolation = self.apart.clone();

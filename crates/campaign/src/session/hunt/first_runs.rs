@@ -6,7 +6,6 @@ use crate::options::PreviousRun;
 use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
-use crate::program::known_code;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_confirm::ends::{Ends, Note};
 use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
@@ -227,7 +226,6 @@ impl Subject<'_> {
         let is_whole = basis == Basis::BaselineRuns || self.first_runs.has_passed && !baseline.is_bounded();
         if is_whole && !std::mem::replace(&mut self.first_runs.is_prepared, true) {
             self.stage.leave_network(records);
-            known_code::exchange_threads(&mut self.stage, records);
             self.stage.serve(records);
         }
         (self.baseline, self.first_runs.basis, self.endless) = (baseline, basis, endless);

@@ -9,7 +9,6 @@ use crate::findings::concurrency;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
-use crate::program::known_code::try_exchanging_threads;
 use crate::progress::Progress;
 use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::Journal;
@@ -94,8 +93,8 @@ pub(in crate::session) fn hunt_one(
         host: suite.as_ref().map(|suite| suite.host.clone()),
         ..options.stage(DEFAULT_TIMEOUT)
     };
-    let mut stage = Stage::new(program, stage_options)?;
-    try_exchanging_threads(&mut stage);
+    let stage = Stage::new(program, stage_options)?;
+    stage.serve_at_once();
     let subject = Subject {
         options: &options,
         collector,

@@ -6,7 +6,6 @@
 use crate::options::{Hunt, HuntError, Options, PreviousRun};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
-use crate::program::known_code::try_exchanging_threads;
 use crate::search::summary;
 use crate::session::collector::Collector;
 use crate::session::continuation::Continuation;
@@ -104,8 +103,7 @@ impl FirstRun {
             host: Some(common.host.clone()),
             ..options.stage(limit)
         };
-        let mut stage = Stage::new(test.program.clone(), stage_options)?;
-        try_exchanging_threads(&mut stage);
+        let stage = Stage::new(test.program.clone(), stage_options)?;
         // The races in the beginning of a long test are proven before it runs to its end.
         let mut detection = first_detection(&stage, Scope::Whole, Some(Scope::LONG_STEPS))?;
         if detection.first.records.reached_bound() {

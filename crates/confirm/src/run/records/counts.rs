@@ -9,6 +9,9 @@ impl Records {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
+            processes: Some((self.processes.len() + self.helpers.len()) as u64)
+                .filter(|count| *count > 1)
+                .unwrap_or(0),
             ..Counts::default()
         };
         for ended in self.ended.iter().chain(&self.children) {

@@ -1,5 +1,7 @@
 //! Builds a program with a data race, hunts in it and replays the finding, as a user would.
 
+use deadheat_campaign::confirm::stage::in_place;
+use deadheat_campaign::confirm::{Baseline, Program, Stage, StageOptions};
 use deadheat_campaign::report::exit;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -16,15 +18,29 @@ int main(void) {
 }
 ";
 
-/// Says what worked, or which step did not.
-pub(super) fn run() -> Result<String, String> {
-    let directory = tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
-    let directory = directory.path();
+/// Says what worked in this empty directory, or which step did not.
+pub(super) fn run(directory: &Path) -> Result<String, String> {
     std::fs::write(directory.join("race.c"), RACY_PROGRAM).map_err(|error| error.to_string())?;
     step(directory, &["cc", "-g", "-O1", "-pthread", "race.c", "-o", "race"], 0)?;
     step(directory, &["hunt", "--fail-fast", "--", "./race"], exit::FOUND)?;
     step(directory, &["replay", "F1"], exit::NOTHING)?;
     Ok("built, proven and replayed".into())
+}
+
+/// Says whether the program that [`run`] has built is run in place.
+pub(super) fn in_place(directory: &Path) -> Result<String, String> {
+    let mut program =
+        Program::find(directory.join("race").as_os_str(), Vec::new()).map_err(|error| error.to_string())?;
+    program.directory = directory.into();
+    let stage = Stage::new(program, StageOptions::default()).map_err(|error| error.to_string())?;
+    stage.serve_at_once();
+    Baseline::take(stage.executor(), 1).map_err(|error| error.to_string())?;
+    match in_place::obstacle().or((stage.made_in_place() == 0).then_some("a worker could not make the run")) {
+        Some(why) => Err(format!(
+            "{why}, so each run is forked, and short runs take several times as long"
+        )),
+        None => Ok("one process makes many runs".into()),
+    }
 }
 
 fn step(directory: &Path, arguments: &[&str], expected: u8) -> Result<(), String> {

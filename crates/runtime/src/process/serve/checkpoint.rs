@@ -52,6 +52,10 @@ pub fn prepare(plan: &[u8]) {
 
 /// Serves if this process was started for that. Returns in each fork, with the plan of its run in force.
 pub fn serve(main: &Thread) {
+    if !site::has_calls() && super::worker::take_snapshot() {
+        start::replace_plan(b"");
+        return registration::attach_targets();
+    }
     let Some(directory) = DIRECTORY.borrow_mut().take() else {
         return;
     };
@@ -70,6 +74,7 @@ pub fn serve(main: &Thread) {
         socket: connect(&path(SOCKET_FILE)),
         note: open(&path(NOTE_FILE), libc::O_WRONLY),
         command: None,
+        worker: None,
     };
     if connection.socket < 0 || connection.note < 0 {
         exit_group(settings::REFUSED);
@@ -77,12 +82,15 @@ pub fn serve(main: &Thread) {
     crate::memory::shared_rules::create();
     let (server, pinned) = (crate::base::sys::getpid(), processor::unpin());
     super::on_own_stack(&mut connection);
-    // SAFETY: plain calls on descriptors that are open.
+    // SAFETY: plain calls on descriptors that are open, in a process that was just forked.
     unsafe {
         sys!(libc::SYS_close, connection.socket);
         sys!(libc::SYS_close, connection.note);
+        connection.become_worker();
         for file in files {
-            sys!(libc::SYS_fcntl, file.fd, libc::F_SETFL, file.flags);
+            if sys!(libc::SYS_fcntl, file.fd, libc::F_GETFL) != file.flags {
+                sys!(libc::SYS_fcntl, file.fd, libc::F_SETFL, file.flags);
+            }
             sys!(libc::SYS_lseek, file.fd, file.offset, libc::SEEK_SET);
         }
     }

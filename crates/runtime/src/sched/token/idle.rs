@@ -106,6 +106,7 @@ impl Scheduler {
             steps: self.step.get(),
             switches: self.trail.switched.get(),
             back_edges: self.iterations.get(),
+            processes: 0,
             sites: 0,
             atomics: crate::base::work::atomic_variables(),
             work: crate::base::work::total(),

@@ -1,0 +1,62 @@
+//! Compares two runs of one plan that were started in different ways.
+
+use super::Run;
+use super::records::{Process, Records};
+use deadheat_wire::record::Ended;
+
+/// The first part in which two runs differ.
+#[derive(Debug)]
+pub struct Difference {
+    /// The name of a field.
+    pub part: &'static str,
+    /// That name, and both values where they begin to differ.
+    pub details: String,
+}
+
+fn compare<T: PartialEq + std::fmt::Debug>(part: &'static str, a: &T, b: &T) -> Option<Difference> {
+    (a != b).then(|| {
+        let [a, b] = [a, b].map(|value| format!("{value:?}"));
+        let same = a.chars().zip(b.chars()).take_while(|(a, b)| a == b).count();
+        let [a, b] = [a, b].map(|text| String::from_iter(text.chars().skip(same.saturating_sub(120)).take(200)));
+        Difference {
+            part,
+            details: format!("{part}:\n  {a}\n  {b}"),
+        }
+    })
+}
+
+/// The first of these fields in which two values differ.
+macro_rules! fields {
+    ($a:expr, $b:expr; $($field:ident),*) => {
+        None$(.or_else(|| compare(stringify!($field), &$a.$field, &$b.$field)))*
+    };
+}
+
+impl Run {
+    /// What differs between the ends and the records of two runs, apart from process ids and times.
+    pub fn difference(&self, other: &Run) -> Option<Difference> {
+        fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records))
+    }
+}
+
+impl Records {
+    fn difference(&self, other: &Records) -> Option<Difference> {
+        let end = |records: &Records| {
+            records.ended.as_ref().map(|ended| Ended {
+                pid: 0,
+                ..ended.record.clone()
+            })
+        };
+        let of_process =
+            |(a, b): (&Process, &Process)| fields!(a, b; modules, libraries, threads, thread_names, objects, steps);
+        compare("ended", &end(self), &end(other))
+            .or_else(|| fields!(self, other; granules, functions, reached, pairs, cycles, meetings, unordered, misuses))
+            .or_else(|| fields!(self, other; freed_uses, deadlock, hang, suspended, contention, contended, weak, log))
+            .or_else(|| fields!(self, other; ended_early, places, busy, searches, edge_stacks, hand_offs, channels))
+            .or_else(|| fields!(self, other; suspicions, sampled, freed_twice, diverged, lock_words, tries_locks))
+            .or_else(|| fields!(self, other; atomic_variables, repeated_steps, notices, lost, steps, observations, work, damage))
+            .or_else(|| fields!(self.generated, other.generated; messages))
+            .or_else(|| compare("switches", &Vec::from_iter(self.switches.decoded()), &Vec::from_iter(other.switches.decoded())))
+            .or_else(|| self.processes.iter().zip(&other.processes).find_map(of_process))
+    }
+}

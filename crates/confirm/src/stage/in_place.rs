@@ -1,0 +1,245 @@
+//! Runs that a [worker](crate::run::worker) makes in place. Whether a run is made so changes only its cost.
+
+mod checking;
+mod from_start;
+
+pub use checking::difference;
+
+use super::place::unusual_stack;
+use super::{Begin, End, Run, RunError, Stage, StopReason};
+use crate::run::output::Growing;
+use crate::run::prepared::Prepared;
+use crate::run::server::{READY, Server};
+use crate::run::worker::{Reply, Worker};
+use deadheat_wire::plan::Plan;
+use deadheat_wire::worker::{PLAN_AT, answer};
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::Instant;
+
+/// A stage makes runs in place while at most one in this many is abandoned, and keeps workers while at most as many spend theirs.
+const RUNS_PER_LOSS: u64 = 8;
+
+#[derive(PartialEq, Eq)]
+enum Setting {
+    Off,
+    On,
+    /// Each host prints how its runs were made.
+    Count,
+    /// Every reset is verified, more runs are repeated, and a difference is an error.
+    Check,
+}
+
+static SETTING: LazyLock<Setting> = LazyLock::new(|| {
+    let is = |name: &str, value: &str| std::env::var_os(name).is_some_and(|given| given == value);
+    match () {
+        () if is("DEADHEAT_SWITCHING", "kernel") => Setting::Off,
+        () if is("DEADHEAT_IN_PLACE", "count") => Setting::Count,
+        () if is("DEADHEAT_IN_PLACE", "check") => Setting::Check,
+        () => Setting::On,
+    }
+});
+static IS_UNSUPPORTED: AtomicBool = AtomicBool::new(false);
+static CANNOT_RESTORE: AtomicBool = AtomicBool::new(false);
+
+/// Why runs are not made in place at all, as far as the workers so far have shown.
+pub fn obstacle() -> Option<&'static str> {
+    match () {
+        () if *SETTING == Setting::Off => Some("DEADHEAT_SWITCHING is set to kernel"),
+        () if IS_UNSUPPORTED.load(Relaxed) => Some("the system refuses syscall user dispatch (Linux 5.11)"),
+        () if CANNOT_RESTORE.load(Relaxed) => Some("the system does not show which pages were written (Linux 6.7)"),
+        () => None,
+    }
+}
+
+/// What has become of a stage's runs in place.
+#[derive(Debug, Default)]
+pub(super) struct Experience {
+    is_off: AtomicBool,
+    made: AtomicU64,
+    abandoned: AtomicU64,
+    /// The runs that have ended a worker which could have made more.
+    spent: AtomicU64,
+    /// Runs are expected to come to the end of a start-up.
+    pub has_start_up: AtomicBool,
+    /// A worker has executed a start-up and kept no snapshot of it.
+    pub lacks_snapshot: AtomicBool,
+}
+
+/// What has become of a request for a run.
+pub(super) struct Attempt {
+    /// It is none if the run must be made in another way.
+    pub run: Option<Run>,
+    /// The flags of the worker's answer.
+    flags: u32,
+}
+
+impl Attempt {
+    /// Whether the answer has one of these flags of [`answer`].
+    pub(super) fn has(&self, flags: u32) -> bool {
+        self.flags & flags != 0
+    }
+}
+
+/// How the runs of a host were made, for the setting that prints that.
+#[derive(Debug, Default)]
+pub(super) struct Tally(Mutex<BTreeMap<String, u64>>);
+
+impl Tally {
+    pub(super) fn add(&self, way: impl FnOnce() -> String) {
+        if *SETTING == Setting::Count {
+            *self
+                .0
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .entry(way())
+                .or_default() += 1;
+        }
+    }
+}
+
+impl Drop for Tally {
+    fn drop(&mut self) {
+        for (way, count) in self.0.get_mut().unwrap_or_else(PoisonError::into_inner) {
+            eprintln!("deadheat: runs {way}: {count}");
+        }
+    }
+}
+
+impl Stage {
+    /// Runs that were made in place.
+    pub fn made_in_place(&self) -> u64 {
+        self.serving.in_place.made.load(Relaxed)
+    }
+
+    /// Gives each further run a process of its own, with kernel threads.
+    pub fn keep_kernel_threads(&self) {
+        self.serving.in_place.is_off.store(true, Relaxed);
+    }
+
+    pub(super) fn may_run_in_place(&self, plan: &Plan, begin: Begin) -> bool {
+        let so_far = &self.serving.in_place;
+        begin != Begin::Fresh
+            && *SETTING != Setting::Off
+            && !so_far.is_off.load(Relaxed)
+            && !IS_UNSUPPORTED.load(Relaxed)
+            && difference().is_none()
+            && self.serves()
+            && plan.version == deadheat_wire::VERSION
+            && plan.symbolic.is_none()
+            && so_far.abandoned.load(Relaxed) <= so_far.made.load(Relaxed) / RUNS_PER_LOSS
+    }
+
+    /// Makes the run in place. Returns none if it is to be made in another way.
+    pub(super) fn by_worker(&self, plan: &Plan, begin: Begin) -> Result<Option<Run>, RunError> {
+        let lacks_snapshot = begin == Begin::Anywhere && self.serving.in_place.lacks_snapshot.load(Relaxed);
+        let is_pytest = self.program.python_test().is_some();
+        let needs_checkpoint = || (is_pytest || lacks_snapshot) && self.checkpoints.may_pay();
+        let mut run = None;
+        if self.may_run_in_place(plan, begin) && needs_checkpoint() {
+            run = self.by_checkpoint(plan, true)?;
+        }
+        if run.is_none() && self.may_run_in_place(plan, begin) && !needs_checkpoint() {
+            run = self.by_servers_worker(plan, begin)?;
+        }
+        self.host.in_place.add(|| match (&run, begin) {
+            (Some(_), _) => "in place".into(),
+            (None, Begin::Fresh) => "repeated in a fresh process".into(),
+            (None, _) => "in another process".into(),
+        });
+        let repeat = || match is_pytest && needs_checkpoint() {
+            true => self.by_checkpoint(plan, false),
+            false => self.by_server(plan),
+        };
+        run.map(|run| checking::checked(run, repeat)).transpose()
+    }
+
+    /// Starts a worker of a server, or of its checkpoint, with the strings of this command.
+    pub(super) fn new_worker(&self, server: &Server, place: &Prepared, command: &[u8]) -> io::Result<Worker> {
+        let so_far = &self.serving.in_place;
+        let makes_one_run = so_far.spent.load(Relaxed) > 1 + so_far.made.load(Relaxed) / RUNS_PER_LOSS;
+        let mut worker = Worker::new(&place.directory, self.scratch.record_size, makes_one_run)?;
+        server.start_worker(&mut worker, &place.directory, command)?;
+        let begun = Instant::now();
+        match worker.wait(|| (begun.elapsed() > READY).then_some(StopReason::TimeLimit)) {
+            Reply::Answered(flags, _) if flags & answer::UNSUPPORTED != 0 => {
+                IS_UNSUPPORTED.store(true, Relaxed);
+                Err(io::ErrorKind::Unsupported.into())
+            }
+            Reply::Answered(flags, _) => {
+                CANNOT_RESTORE.fetch_or(flags & answer::NO_SNAPSHOT != 0 && !makes_one_run, Relaxed);
+                Ok(worker)
+            }
+            _ => Err(io::ErrorKind::BrokenPipe.into()),
+        }
+    }
+
+    /// Asks a worker for a run that begins with the snapshot of this key.
+    pub(super) fn ask_worker(&self, worker: &mut Worker, plan: &Plan, key: u64) -> io::Result<()> {
+        let encoded = match unusual_stack() {
+            None => plan.encode(),
+            stack_limit => Plan {
+                stack_limit,
+                ..plan.clone()
+            }
+            .encode(),
+        };
+        if (PLAN_AT + encoded.len()) as u64 > self.scratch.record_size {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        worker.ask(&encoded, key, *SETTING == Setting::Check)
+    }
+
+    /// A request has not reached a worker.
+    pub(super) fn failed_attempt(&self) -> Attempt {
+        self.serving.in_place.abandoned.fetch_add(1, Relaxed);
+        Attempt {
+            run: None,
+            flags: answer::SPENT | answer::OUTSIDE,
+        }
+    }
+
+    /// Waits for the run that a worker was asked for.
+    pub(super) fn await_worker(&self, worker: &mut Worker, place: &Prepared, plan: &Plan) -> Result<Attempt, RunError> {
+        let (begun, so_far) = (Instant::now(), &self.serving.in_place);
+        let mut outputs = place.outputs();
+        let reply = worker.wait(|| {
+            outputs.iter_mut().for_each(Growing::trim);
+            self.reason_to_stop(begun)
+        });
+        let elapsed = begun.elapsed();
+        let (flags, result, stopped) = match reply {
+            Reply::Answered(flags, result) => (flags, result, None),
+            Reply::Stopped(reason) => (answer::SPENT | answer::OUTSIDE, 0, Some(reason)),
+            Reply::Lost => (answer::SPENT | answer::OUTSIDE | answer::ABANDONED, u64::MAX, None),
+        };
+        let mut attempt = Attempt { run: None, flags };
+        if attempt.has(answer::SPENT) {
+            worker.end();
+            so_far.spent.fetch_add((!worker.makes_one_run).into(), Relaxed);
+            self.host.in_place.add(|| match attempt.has(answer::ABANDONED) {
+                true => format!("abandoned at system call {}", result as i64),
+                false => "that ended their worker".into(),
+            });
+        }
+        if attempt.has(answer::NO_SNAPSHOT) {
+            self.host.in_place.add(|| "that left no snapshot".into());
+        }
+        if attempt.has(answer::DIFFERS) {
+            return Err(RunError::InPlace(format!("its memory at {result:#x}")));
+        }
+        so_far
+            .abandoned
+            .fetch_add(attempt.has(answer::ABANDONED).into(), Relaxed);
+        if !attempt.has(answer::ABANDONED | answer::NO_START_UP) {
+            let end = End::of(ExitStatus::from_raw(result as i32), stopped);
+            attempt.run = Some(self.conclude(place, Some(plan), end, elapsed, outputs)?);
+            so_far.made.fetch_add(1, Relaxed);
+        }
+        Ok(attempt)
+    }
+}

@@ -1,0 +1,51 @@
+//! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
+
+use super::{SETTING, Setting};
+use crate::run::{End, Run, RunError};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// The first run in place that is repeated, and the distance of later ones.
+const FIRST: u64 = 16;
+const INTERVAL: u64 = 200;
+/// The distance in the checking mode, which also repeats all of the first runs. It shares no factor with the cycles of the searches.
+const CHECKED_INTERVAL: u64 = 11;
+/// So many further fresh processes must agree before a difference counts.
+const CONFIRMATIONS: usize = 4;
+/// Kernel threads would take too long for a run with more switches.
+const MAX_SWITCHES: u64 = 100_000;
+
+static RUNS: AtomicU64 = AtomicU64::new(0);
+static DIFFERENCE: OnceLock<String> = OnceLock::new();
+
+/// The first difference that was found. No run is made in place after it, and the caller must repeat the work that it has had done so far.
+pub fn difference() -> Option<&'static str> {
+    DIFFERENCE.get().map(String::as_str)
+}
+
+/// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
+pub(super) fn checked(run: Run, repeat: impl Fn() -> Result<Option<Run>, RunError>) -> Result<Run, RunError> {
+    let has_ended = |run: &Run| !matches!(run.end, End::Stopped(_));
+    let is_due = || match RUNS.fetch_add(1, Relaxed) + 1 {
+        number if *SETTING == Setting::Check => number <= 2 * FIRST || number.is_multiple_of(CHECKED_INTERVAL),
+        number => number % INTERVAL == FIRST,
+    };
+    if !has_ended(&run) || run.records.counts().switches > MAX_SWITCHES || !is_due() {
+        return Ok(run);
+    }
+    let repeat = || Ok::<_, RunError>(repeat()?.filter(has_ended));
+    let Some((difference, fresh)) = repeat()?.and_then(|fresh| Some((run.difference(&fresh)?, fresh))) else {
+        return Ok(run);
+    };
+    // A program that depends on its process id or on real time differs between fresh processes too.
+    for _ in 0..CONFIRMATIONS {
+        if repeat()?.is_none_or(|again| again.difference(&fresh).is_some()) {
+            return Ok(run);
+        }
+    }
+    if *SETTING == Setting::Check {
+        return Err(RunError::InPlace(difference.details));
+    }
+    DIFFERENCE.get_or_init(|| difference.part.into());
+    Ok(fresh)
+}

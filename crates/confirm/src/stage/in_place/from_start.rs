@@ -1,0 +1,93 @@
+//! Runs by the worker of a server. It begins at the start of the program, and keeps snapshots of start-ups itself.
+
+use crate::run::pool::Kind;
+use crate::run::prepared::Prepared;
+use crate::run::server::Server;
+use crate::run::worker::Worker;
+use crate::run::{Run, RunError};
+use crate::stage::{Begin, Stage};
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::server::start_up_plan;
+use deadheat_wire::worker::answer;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::FileExt;
+use std::sync::atomic::Ordering::Relaxed;
+
+impl Stage {
+    pub(super) fn by_servers_worker(&self, plan: &Plan, begin: Begin) -> Result<Option<Run>, RunError> {
+        self.check_files()?;
+        let (kind, so_far) = (self.kind(plan), &self.serving.in_place);
+        let Some(mut server) = self.find_server(&kind) else {
+            return Ok(None);
+        };
+        let has_start_up = begin == Begin::Anywhere && so_far.has_start_up.load(Relaxed);
+        let mut worker = self.ask_servers_worker(&mut server, plan, has_start_up).ok();
+        let attempt = match &mut worker {
+            Some((worker, place)) => self.await_worker(worker, place, plan)?,
+            None => self.failed_attempt(),
+        };
+        so_far
+            .has_start_up
+            .fetch_and(!attempt.has(answer::NO_START_UP), Relaxed);
+        if attempt.run.is_some() {
+            self.serving.served.fetch_add(1, Relaxed);
+            so_far
+                .lacks_snapshot
+                .fetch_or(attempt.has(answer::NO_SNAPSHOT), Relaxed);
+        }
+        server.worker = worker.filter(|_| !attempt.has(answer::SPENT));
+        self.put_back(kind, server, attempt.has(answer::OUTSIDE), attempt.run.as_ref());
+        Ok(attempt.run)
+    }
+
+    /// Keeps a server and its worker for further runs, unless this run has changed what they would see.
+    fn put_back(&self, kind: Kind, mut server: Server, is_outside: bool, run: Option<&Run>) {
+        if !is_outside && self.options.oracle.check.is_none() {
+            return self.host.servers.put(kind, server);
+        }
+        server.worker.take_if(|(_, place)| {
+            let temporary = place.directory.join("tmp");
+            std::fs::remove_dir_all(&temporary)
+                .and_then(|()| std::fs::create_dir(&temporary))
+                .is_err()
+        });
+        self.give_back(kind, server, run.map_or(&Default::default(), |run| &run.records));
+    }
+
+    /// Sends the request to the server's worker, or to a new one. Returns that, and its files.
+    fn ask_servers_worker(
+        &self,
+        server: &mut Server,
+        plan: &Plan,
+        has_start_up: bool,
+    ) -> io::Result<(Worker, Prepared)> {
+        let (mut worker, mut place) = match server.worker.take() {
+            Some(idle) => idle,
+            None => {
+                let place = self.place_without_copy(Some(&Plan::new(Mode::Schedule, Policy::Fifo)));
+                let mut place = place.map_err(io::Error::other)?;
+                let strings = self.command(server, &mut place).ok_or(io::ErrorKind::InvalidInput)?;
+                (self.new_worker(server, &place, &strings)?, place)
+            }
+        };
+        if worker.stage != self.number {
+            let strings = self.command(server, &mut place).ok_or(io::ErrorKind::InvalidInput)?;
+            worker.set_command(
+                self.number,
+                &[self.stdin.path().as_os_str().as_bytes(), b"\0", &strings].concat(),
+            )?;
+        }
+        place.modules = self.known_modules();
+        if let Some(record) = &place.record {
+            record.write_all_at(&self.header(Some(&place.modules)), 0)?;
+        }
+        let key = has_start_up.then(|| start_up_plan(plan)).flatten().map_or(0, |plan| {
+            let parts = (self.number, place.modules.len(), plan.encode());
+            BuildHasherDefault::<DefaultHasher>::new().hash_one(parts).max(1)
+        });
+        self.ask_worker(&mut worker, plan, key)?;
+        Ok((worker, place))
+    }
+}

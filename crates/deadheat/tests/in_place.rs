@@ -1,0 +1,140 @@
+//! What users see of runs in place: they are the default, and a hunt is right where they are refused or differ.
+
+use crate::programs::{Place, skip, text};
+use std::process::Command;
+
+/// Fails if the second thread has the lock first. The threads also take it `ROUNDS` times.
+const ORDER: &str = r#"
+#define _GNU_SOURCE
+#include <assert.h>
+#include <pthread.h>
+#include <unistd.h>
+static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;
+static int first;
+static void *work(void *id) {
+    for (int round = 0; round < ROUNDS; round++) {
+        pthread_mutex_lock(&m);
+        if (!first) first = (long)id;
+        pthread_mutex_unlock(&m);
+    }
+    return 0;
+}
+int main(void) {
+    pthread_t a, b;
+    pthread_create(&a, 0, work, (void *)1);
+    pthread_create(&b, 0, work, (void *)2);
+    pthread_join(a, 0);
+    pthread_join(b, 0);
+    assert(CHECK);
+}
+"#;
+
+/// `refusing NUMBER INDEX VALUE COMMAND...` runs a command in which a system call fails if its argument at that index has that value.
+const REFUSING: &str = r#"
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+int main(int count, char **words) {
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, atoi(words[1]), 0, 3),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args) + 8 * atoi(words[2])),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, strtoul(words[3], 0, 0), 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog program = {sizeof filter / sizeof *filter, filter};
+    return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) ||
+           execvp(words[4], words + 4);
+}
+"#;
+
+/// The exit status and the output of a command that counts how its runs are made.
+fn counted(command: &mut Command) -> (i32, String) {
+    let output = command.env("DEADHEAT_IN_PLACE", "count").output().unwrap();
+    (output.status.code().unwrap(), text(&output))
+}
+
+fn count(printed: &str, way: &str) -> u64 {
+    let counts = printed
+        .lines()
+        .filter_map(|line| line.strip_prefix(&format!("deadheat: runs {way}: ")));
+    counts.map(|count| count.parse::<u64>().unwrap()).sum()
+}
+
+/// Whether this machine supports runs in place. The test is skipped otherwise.
+pub(crate) fn is_supported(place: &Place) -> bool {
+    let is_supported = place.run(&["doctor"]).1.contains("one process makes many runs");
+    if !is_supported {
+        skip("the system does not support runs in place");
+    }
+    is_supported
+}
+
+/// Demands that a command passes, and makes nine in ten runs in place.
+pub(crate) fn assert_in_place(command: &mut Command) {
+    let (status, printed) = counted(command);
+    let (in_place, others) = (count(&printed, "in place"), count(&printed, "in another process"));
+    assert!(status == 0 && in_place > 9 * others.max(1), "{printed}");
+}
+
+#[test]
+fn a_hunt_finds_the_same_on_a_kernel_that_lacks_a_feature() {
+    let place = Place::new("in-place-refused");
+    place.build("order", &ORDER.replace("ROUNDS", "1").replace("CHECK", "first == 1"));
+    place.write("refusing.c", REFUSING);
+    let mut clang = Command::new("clang-22");
+    clang.args(["refusing.c", "-o", "refusing"]).current_dir(place.join(""));
+    assert!(clang.status().unwrap().success());
+    let hunt = ["hunt", "--no-reuse", "--", "./order"];
+    let last_line = |printed: &str| printed.lines().rfind(|line| line.contains("edge")).map(String::from);
+    let (status, usual) = place.run(&hunt);
+    assert!(status == 1 && last_line(&usual).is_some(), "{usual}");
+    // These are `prctl(PR_SET_SYSCALL_USER_DISPATCH)` and `ioctl(PAGEMAP_SCAN)`.
+    for (call, version) in [
+        (["157", "0", "59"], "Linux 5.11"),
+        (["16", "1", "0xc0606610"], "Linux 6.7"),
+    ] {
+        let run = |arguments: &[&str]| {
+            let (tool, mut command) = (place.tool(&[]), Command::new(place.join("refusing")));
+            command
+                .args(call)
+                .arg(tool.get_program())
+                .args(arguments)
+                .current_dir(place.join(""));
+            counted(command.envs(tool.get_envs().filter_map(|(name, value)| Some((name, value?)))))
+        };
+        let (status, printed) = run(&hunt);
+        assert_eq!((status, last_line(&printed)), (1, last_line(&usual)), "{printed}");
+        let (_, doctor) = run(&["doctor"]);
+        assert!(doctor.contains(version) || doctor.contains("Linux 5.11"), "{doctor}");
+    }
+}
+
+#[test]
+fn runs_are_in_place_unless_kernel_threads_are_asked_for() {
+    let place = Place::new("in-place-default");
+    place.build("order", &ORDER.replace("ROUNDS", "2").replace("CHECK", "first"));
+    let hunt = ["hunt", "--no-reuse", "--", "./order"];
+    let (status, printed) = counted(place.tool(&hunt).env("DEADHEAT_SWITCHING", "kernel"));
+    assert!(status == 0 && count(&printed, "in place") == 0, "{printed}");
+    if is_supported(&place) {
+        assert_in_place(&mut place.tool(&hunt));
+    }
+}
+
+#[test]
+fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
+    let place = Place::new("in-place-differs");
+    // No thread of the kernel has so large an id. In place, the threads therefore skip their work, and the program always passes.
+    let source = ORDER.replace("round < ROUNDS", "round < 1 && gettid() < 1 << 22");
+    place.build("order", &source.replace("CHECK", "first != 2"));
+    if is_supported(&place) {
+        let (status, printed) = place.run(&["hunt", "--", "./order"]);
+        assert!(status == 1 && printed.contains("the work is repeated"), "{printed}");
+    }
+}

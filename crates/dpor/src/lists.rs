@@ -1,0 +1,69 @@
+//! Lists of nodes that are built once, without growing.
+
+use crate::graph::Id;
+
+/// Numbered lists of nodes, in one allocation.
+pub struct Lists {
+    /// The end of each list, and then the nodes.
+    entries: Vec<u32>,
+    count: usize,
+}
+
+impl Lists {
+    /// Makes `count` lists. `list_of` has the number of the list of each node, or `NO_LIST`.
+    pub fn new(count: usize, list_of: impl Iterator<Item = u32> + Clone) -> Lists {
+        let mut entries = vec![0; count + list_of.size_hint().0];
+        list_of
+            .clone()
+            .filter(|list| *list != NO_LIST)
+            .for_each(|list| entries[list as usize] += 1);
+        let mut start = count as u32;
+        entries[..count]
+            .iter_mut()
+            .for_each(|size| start += std::mem::replace(size, start));
+        for (id, list) in (0..).zip(list_of).filter(|(_, list)| *list != NO_LIST) {
+            let at = entries[list as usize];
+            (entries[at as usize], entries[list as usize]) = (id, at + 1);
+        }
+        Lists { entries, count }
+    }
+
+    fn range(&self, list: usize) -> std::ops::Range<usize> {
+        let ends = &self.entries[..self.count];
+        list.checked_sub(1).map_or(self.count, |before| ends[before] as usize)..ends[list] as usize
+    }
+
+    /// Sorts each list by these keys. Most are in order already.
+    pub fn sorted(mut self, keys: &[u32]) -> Lists {
+        for list in 0..self.count {
+            let range = self.range(list);
+            if !self.entries[range.clone()].is_sorted_by_key(|id| keys[*id as usize]) {
+                self.entries[range].sort_by_key(|id| keys[*id as usize]);
+            }
+        }
+        self
+    }
+
+    pub fn len(&self) -> usize {
+        self.count
+    }
+
+    pub fn get(&self, list: usize) -> Option<&[Id]> {
+        (list < self.count).then(|| &self[list])
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &[Id]> + Clone {
+        (0..self.count).map(|list| &self[list])
+    }
+}
+
+impl std::ops::Index<usize> for Lists {
+    type Output = [Id];
+
+    fn index(&self, list: usize) -> &[Id] {
+        &self.entries[self.range(list)]
+    }
+}
+
+/// Stands for the list of a node that is in none.
+pub const NO_LIST: u32 = u32::MAX;

@@ -1,0 +1,304 @@
+//! Runs in place: a *worker* process makes run after run, and restores its memory in between.
+//!
+//! All that a run changes must therefore be memory. So every system call comes here: those of the runtime directly, and all
+//! others as a signal of syscall user dispatch ([`entry`]). Threads, signals and mappings are emulated, and harmless calls go
+//! on to the kernel ([`calls`]). The C library's own thread code then runs on [`fibers`], and none of its layouts must be known.
+//!
+//! A call that cannot be undone *spends* the worker, which ends after the run. A call that needs kernel threads, or that is not
+//! known, *abandons* the run before it takes effect, and the tool makes that run again in a forked process.
+//!
+//! The state of this layer lies outside the memory that is restored. The layer never allocates and is never entered twice.
+
+mod calls;
+mod descriptors;
+mod entry;
+pub mod fibers;
+mod mappings;
+mod page_tables;
+mod pages;
+mod paths;
+mod pool;
+mod ranges;
+mod shortcuts;
+mod signals;
+mod snapshots;
+
+use crate::base::sys::{self, sys};
+use crate::thread::registers::{Registers, dh_exchange, dh_go_on};
+use core::ops::Range;
+use core::sync::atomic::Ordering::Relaxed;
+
+/// The addresses of this layer's own memory, far from the program's mappings.
+const OWN: Range<u64> = 0x1300_8000_0000..0x1304_0000_0000;
+const PAGE: u64 = 4096;
+const STACK_SIZE: usize = 64 << 10;
+
+/// Why a run has returned to the driver.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Event {
+    /// The program waits for the driver to take a snapshot.
+    Paused,
+    /// The run has ended with this status of `waitpid`.
+    Ended(i32),
+    /// The run cannot be made in place, because of the system call with this number.
+    Abandoned(u32),
+}
+
+#[repr(C, align(64))]
+struct Stack([u8; STACK_SIZE]);
+
+impl Stack {
+    fn top(&mut self) -> u64 {
+        self.0.as_mut_ptr_range().end as u64
+    }
+}
+
+/// All state of the layer. It begins as zeroes, and `start` writes the fields for which those are not valid.
+#[repr(C)]
+pub struct Layer {
+    /// The stack of signal handlers and of emulated calls. Its overflow would fault below [`OWN`].
+    call_stack: Stack,
+    driver_stack: Stack,
+    driver: Registers,
+    event: Event,
+    /// The number of the call that is being emulated.
+    call: u32,
+    /// The process id that runs are told. It is the server's, which the C library has stored.
+    pid: i32,
+    /// What the kernel answers to a `clone3` without arguments.
+    clone3_error: isize,
+    actions: signals::Actions,
+    descriptors: descriptors::Descriptors,
+    shortcuts: shortcuts::Shortcuts,
+    space: mappings::AddressSpace,
+    snapshots: snapshots::Snapshots,
+    fibers: fibers::Fibers,
+}
+
+/// The state of the layer.
+///
+/// # Safety
+/// [`start`] has succeeded, and no earlier reference is used after this one.
+unsafe fn layer<'a>() -> &'a mut Layer {
+    // SAFETY: the caller's promise.
+    unsafe { &mut *(OWN.start as *mut Layer) }
+}
+
+/// Whether this process is making a run in place.
+#[inline(always)]
+pub fn is_on() -> bool {
+    sys::IS_EMULATED.load(Relaxed)
+}
+
+/// What a worker knows of the server that it was forked from.
+#[derive(Clone, Copy)]
+pub struct Origin {
+    pid: i32,
+    /// The word that the kernel clears when the main thread ends.
+    id_word: *mut i32,
+    /// The parent of both.
+    parent: i32,
+}
+
+impl Origin {
+    /// That of the forks of this process.
+    pub fn here() -> Origin {
+        let mut id_word = core::ptr::null_mut();
+        // SAFETY: the kernel writes a pointer, or refuses. Workers read this process's code, which Yama must allow.
+        let parent = unsafe {
+            let parent = sys!(libc::SYS_getppid) as i32;
+            sys!(libc::SYS_prctl, libc::PR_GET_TID_ADDRESS, &raw mut id_word);
+            sys!(libc::SYS_prctl, libc::PR_SET_PTRACER, parent);
+            parent
+        };
+        let pid = sys::getpid();
+        Origin { pid, id_word, parent }
+    }
+}
+
+/// The function that makes the runs of a worker, on a stack of its own.
+pub type DriverFunction<T> = extern "C" fn(&mut T) -> !;
+
+/// Makes this process a worker and calls `driver`. Returns true at the start of each run, and false if the system does not
+/// support runs in place. The driver must copy its argument before it makes a run.
+///
+/// # Safety
+/// The process has one thread, and was just forked from its origin.
+pub unsafe fn start<T>(origin: Origin, makes_one_run: bool, driver: DriverFunction<T>, argument: &mut T) -> bool {
+    const FLAGS: i32 = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
+    let protection = libc::PROT_READ | libc::PROT_WRITE;
+    // SAFETY: a new mapping that replaces nothing, and holds the state.
+    unsafe {
+        let mapped = sys!(
+            libc::SYS_mmap,
+            OWN.start,
+            OWN.end - OWN.start,
+            protection,
+            FLAGS,
+            -1i32,
+            0usize
+        );
+        if mapped as u64 != OWN.start || !Registers::can_be_exchanged() {
+            return false;
+        }
+        (&raw mut (*(OWN.start as *mut Layer)).event).write(Event::Paused);
+        let layer = layer();
+        (layer.pid, layer.shortcuts) = (origin.pid, shortcuts::Shortcuts::new());
+        layer.clone3_error = sys!(libc::SYS_clone3, 0usize, 0usize);
+        layer.fibers.start(origin.pid, origin.id_word);
+        layer.actions.start();
+        if !layer.space.start(origin.pid) || !entry::start(&mut layer.call_stack, origin.parent) {
+            return false;
+        }
+        if makes_one_run {
+            layer.space.spend();
+        }
+        layer.descriptors.start(layer.space.pages.tables.0);
+        let frame = (layer.driver_stack.top() - 8) as *mut [u64; 8];
+        layer.driver = layer.fibers.main().registers;
+        layer
+            .driver
+            .begin_with(&mut *frame.sub(1), driver as usize, (&raw mut *argument).cast(), None);
+        pause();
+    }
+    true
+}
+
+/// Lets the driver take a snapshot. Returns at once, and again in each run that begins with that snapshot.
+pub fn pause() {
+    sys::IS_EMULATED.store(false, Relaxed);
+    // SAFETY: the driver's registers are saved while a run goes on.
+    unsafe {
+        let layer = layer();
+        layer.event = Event::Paused;
+        dh_exchange(&raw mut layer.fibers.running().registers, &raw mut layer.driver, 0);
+    }
+    sys::IS_EMULATED.store(true, Relaxed);
+}
+
+/// The mapping that would hold an address in a forked run, if this layer knows better than the kernel.
+pub fn mapping(address: u64) -> Option<Range<u64>> {
+    // SAFETY: a run is going on, and the layer is not entered.
+    is_on().then(|| unsafe { layer() }.space.mapping(address)).flatten()
+}
+
+/// An empty event counter with a high number, if this layer has one for the run.
+pub fn event_descriptor() -> Option<i32> {
+    // SAFETY: a run is going on, and the layer is not entered.
+    let layer = is_on().then(|| unsafe { layer() })?;
+    Some(layer.descriptors.event).filter(|fd| *fd >= 0 && !layer.space.is_spent())
+}
+
+/// Calls `discard`, which gives back several ranges and writes to none of them. In place, they then need only one look at the count of faults.
+pub fn discarding(discard: impl FnOnce()) {
+    if !is_on() {
+        return discard();
+    }
+    sys::IS_EMULATED.store(false, Relaxed);
+    // SAFETY: a run is going on, and the layer is not entered.
+    let pages = unsafe { &mut layer().space.pages };
+    pages.is_current = !pages.has_faulted();
+    sys::IS_EMULATED.store(true, Relaxed);
+    discard();
+    // SAFETY: as above.
+    unsafe { layer().space.pages.is_current = false };
+}
+
+impl Layer {
+    /// Returns to the driver for good.
+    fn leave(&mut self, event: Event) -> ! {
+        sys::IS_EMULATED.store(false, Relaxed);
+        self.event = event;
+        // SAFETY: the driver's registers are saved while a run goes on.
+        unsafe { dh_go_on(&raw mut self.driver) }
+    }
+}
+
+/// Gives up the run, because of the call that is being emulated.
+fn abandon() -> ! {
+    // SAFETY: the callers do not go on.
+    let layer = unsafe { layer() };
+    // The driver itself has failed, which the tool notices by the end of the worker.
+    if !layer.driver.are_saved() {
+        sys::exit_group(crate::base::settings::REFUSED);
+    }
+    layer.leave(Event::Abandoned(layer.call))
+}
+
+/// The driver's access to the layer.
+pub struct Driver(());
+
+/// What the tool must know of a run that has ended.
+pub struct Effects {
+    /// It may have changed files or used the network.
+    pub is_outside: bool,
+    /// The worker cannot make a further run, or should not.
+    pub is_spent: bool,
+}
+
+impl Driver {
+    /// Takes the first snapshot. All runs use this directory.
+    ///
+    /// # Safety
+    /// The caller is the function that [`start`] has called, and calls this once.
+    pub unsafe fn new(directory: &'static [u8]) -> Driver {
+        let mut driver = Driver(());
+        driver.layer().descriptors.directory = directory;
+        driver.layer().save_original();
+        driver
+    }
+
+    fn layer(&mut self) -> &mut Layer {
+        // SAFETY: no run is going on.
+        unsafe { layer() }
+    }
+
+    /// Whether the worker can make more than one run.
+    pub fn can_restore(&mut self) -> bool {
+        !self.layer().space.is_spent()
+    }
+
+    /// Whether there is a snapshot of the start-up with this key.
+    pub fn has_snapshot(&mut self, key: u64) -> bool {
+        self.layer().snapshots.index(key) > 0
+    }
+
+    /// Restores the snapshot with this key, or else the first one.
+    pub fn restore(&mut self, key: u64) {
+        self.layer().restore(key);
+    }
+
+    /// The address of a byte that differs from the snapshot that was just restored, if there is one.
+    pub fn difference(&mut self) -> Option<u64> {
+        self.layer().difference()
+    }
+
+    /// Takes a snapshot of the paused run, if that is possible.
+    pub fn save(&mut self, key: u64) {
+        self.layer().save(key);
+    }
+
+    /// Makes the file at this path, which ends in NUL, the standard input.
+    pub fn set_input(&mut self, input: &'static [u8]) {
+        self.layer().descriptors.set_input(input);
+    }
+
+    /// Lets the program run.
+    pub fn resume(&mut self) -> Event {
+        let layer = self.layer();
+        // SAFETY: the main fiber is paused.
+        unsafe { dh_exchange(&raw mut layer.driver, &raw mut layer.fibers.main().registers, 0) };
+        self.layer().event
+    }
+
+    /// Releases what the run has left open, as the end of a process would.
+    pub fn conclude(&mut self) -> Effects {
+        let layer = self.layer();
+        layer.descriptors.close_created();
+        layer.space.conclude();
+        Effects {
+            is_outside: layer.descriptors.has_reached_outside,
+            is_spent: layer.space.is_spent() || layer.space.pages.is_wasteful(),
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! The file descriptors of a run in place. Those that it creates are closed when it ends, and the standard ones are rewound.
+
+use super::abandon;
+use super::pool::Pool;
+use crate::base::sys::{open_as, sys};
+use arrayvec::ArrayVec;
+
+const STANDARD: usize = 3;
+const MAX_CREATED: usize = 1 << 16;
+/// A start-up that has written more than this to an output gets no snapshot.
+const MAX_OUTPUT: u64 = 1 << 20;
+
+/// The standard files in a snapshot.
+#[derive(Clone, Copy, Default)]
+pub struct Files {
+    input_offset: u64,
+    outputs: [&'static [u8]; 2],
+}
+
+#[repr(C)]
+pub struct Descriptors {
+    /// The layer's own, which runs must not see.
+    hidden: i32,
+    /// The event counter that runs get for their signals, so that a snapshot can have it. It must be emptied if it was used.
+    pub event: i32,
+    is_event_used: bool,
+    /// The run may have changed files or used the network.
+    pub has_reached_outside: bool,
+    /// A standard descriptor was closed, duplicated or changed, so that all must be opened again.
+    are_replaced: bool,
+    /// Which standard files may differ from fresh ones.
+    is_used: [bool; STANDARD],
+    /// The directory of the worker's runs, which has their outputs.
+    pub directory: &'static [u8],
+    /// The path of the input. The worker of a checkpoint has none, and does not reset the standard files.
+    input: Option<&'static [u8]>,
+    created: ArrayVec<i32, MAX_CREATED>,
+}
+
+/// Gives a descriptor a number that programs are unlikely to reach.
+pub fn move_aside(fd: i32) -> i32 {
+    let mut limit = [0u64; 2];
+    // SAFETY: the kernel fills the buffer, and the descriptor is the caller's.
+    unsafe {
+        sys!(libc::SYS_prlimit64, 0i32, libc::RLIMIT_NOFILE, 0usize, &raw mut limit);
+        let moved = sys!(
+            libc::SYS_fcntl,
+            fd,
+            libc::F_DUPFD_CLOEXEC,
+            limit[0].min(1024).saturating_sub(8)
+        );
+        sys!(libc::SYS_close, fd);
+        moved as i32
+    }
+}
+
+fn seek(fd: usize, offset: u64, whence: i32) -> u64 {
+    // SAFETY: a standard descriptor.
+    unsafe { sys!(libc::SYS_lseek, fd, offset, whence) as u64 }
+}
+
+impl Descriptors {
+    pub fn start(&mut self, hidden: i32) {
+        (self.hidden, self.directory, self.input) = (hidden, &[], None);
+        // SAFETY: no pointers.
+        self.event =
+            move_aside(unsafe { sys!(libc::SYS_eventfd2, 0i32, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) } as i32);
+    }
+
+    pub fn set_input(&mut self, input: &'static [u8]) {
+        (self.input, self.are_replaced) = (Some(input), true);
+    }
+
+    /// The run makes a call on this descriptor.
+    pub fn uses(&mut self, fd: i32) {
+        if fd == self.hidden {
+            abandon();
+        }
+        self.is_event_used |= fd == self.event;
+        if let Some(is_used) = self.is_used.get_mut(fd as usize) {
+            *is_used = true;
+        }
+    }
+
+    /// The run changes, duplicates or replaces a descriptor. Returns whether that can be undone.
+    pub fn changes(&mut self, fd: i32) -> bool {
+        self.uses(fd);
+        if (fd as usize) < STANDARD {
+            self.are_replaced = self.input.is_some();
+            return self.are_replaced;
+        }
+        // SAFETY: asks whether it is open.
+        self.created.contains(&fd) || unsafe { sys!(libc::SYS_fcntl, fd, libc::F_GETFD) } < 0
+    }
+
+    /// Emulates `close`, unless that cannot be undone.
+    pub fn close(&mut self, fd: i32) -> Option<isize> {
+        if fd == self.hidden {
+            return Some(-(libc::EBADF as isize));
+        }
+        match self.created.iter().rposition(|created| *created == fd) {
+            Some(at) => _ = self.created.swap_remove(at),
+            None => self.changes(fd).then_some(())?,
+        }
+        // SAFETY: the run's own call.
+        Some(unsafe { sys!(libc::SYS_close, fd) })
+    }
+
+    /// Notes the result of a call that returns a new descriptor.
+    pub fn opened(&mut self, result: isize) -> isize {
+        if result >= STANDARD as isize && self.created.try_push(result as i32).is_err() {
+            abandon();
+        }
+        result
+    }
+
+    pub fn close_created(&mut self) {
+        for fd in self
+            .created
+            .drain(..)
+            .chain(0..if self.are_replaced { STANDARD as i32 } else { 0 })
+        {
+            // SAFETY: a descriptor of the run that has ended.
+            unsafe { sys!(libc::SYS_close, fd) };
+        }
+    }
+
+    /// Copies the state of the standard files, if the run has no other and has changed nothing outside.
+    pub fn save<const N: u64>(&mut self, pool: &mut Pool<N>) -> Option<Files> {
+        if self.has_reached_outside || self.are_replaced || self.is_event_used || !self.created.is_empty() {
+            return None;
+        }
+        let mut read = |fd: usize| {
+            if !self.is_used[fd] {
+                return Some(&[][..]);
+            }
+            let len = Some(seek(fd, 0, libc::SEEK_CUR)).filter(|len| *len < MAX_OUTPUT)? as usize;
+            let bytes = pool.room::<u8>(len + 1);
+            // SAFETY: the room that was just taken. One more byte shows whether the offset is the end of the file.
+            unsafe {
+                (sys!(libc::SYS_pread64, fd, bytes, len + 1, 0i64) == len as isize)
+                    .then(|| core::slice::from_raw_parts(bytes, len))
+            }
+        };
+        Some(Files {
+            outputs: [read(1)?, read(2)?],
+            input_offset: seek(0, 0, libc::SEEK_CUR),
+        })
+    }
+
+    pub fn restore(&mut self, files: &Files) {
+        self.has_reached_outside = false;
+        if core::mem::take(&mut self.is_event_used) {
+            // SAFETY: a buffer of that size.
+            unsafe { sys!(libc::SYS_read, self.event, [0u64].as_mut_ptr(), 8usize) };
+        }
+        let (directory, Some(input)) = (self.directory, self.input) else {
+            return;
+        };
+        if core::mem::take(&mut self.are_replaced) {
+            let is_open = open_as(0, input, b"", libc::O_RDONLY)
+                && open_as(1, directory, b"/stdout\0", libc::O_RDWR)
+                && open_as(2, directory, b"/stderr\0", libc::O_RDWR);
+            if !is_open {
+                abandon();
+            }
+            self.is_used = [true; STANDARD];
+        }
+        if self.is_used[0] || files.input_offset > 0 {
+            self.is_used[0] = seek(0, files.input_offset, libc::SEEK_SET) > 0;
+        }
+        for (fd, output) in (1..).zip(files.outputs) {
+            // SAFETY: a standard descriptor, and readable bytes.
+            unsafe {
+                if core::mem::replace(&mut self.is_used[fd], !output.is_empty()) {
+                    sys!(libc::SYS_ftruncate, fd, 0i64);
+                    seek(fd, 0, libc::SEEK_SET);
+                }
+                if !output.is_empty()
+                    && sys!(libc::SYS_write, fd, output.as_ptr(), output.len()) != output.len() as isize
+                {
+                    abandon();
+                }
+            }
+        }
+    }
+}

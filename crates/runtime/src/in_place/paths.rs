@@ -1,0 +1,131 @@
+//! The system calls of a run in place that take a path.
+//!
+//! A run may change only files that no later run sees. It could be abandoned before it has cleaned up, and would then be made again.
+#![allow(non_upper_case_globals)]
+
+use super::calls::pass;
+use super::{Layer, abandon};
+use crate::base::bytes::c_string;
+use crate::base::report;
+use crate::base::sys::sys;
+use arrayvec::{ArrayString, ArrayVec};
+use core::fmt::Write;
+use core::sync::atomic::Ordering::Relaxed;
+use deadheat_wire::channel::{SHARED_FILES_AT, SHARES_ALL_BUT_OVERLAYS};
+use libc::*;
+
+type Path = ArrayVec<u8, { PATH_MAX as usize + 2 }>;
+
+/// The files below `/proc/self` that are the same in a worker as in a forked run, or whose differences do not matter.
+const ALIKE: [&[u8]; 9] = [
+    b"exe",
+    b"cwd",
+    b"cmdline",
+    b"environ",
+    b"auxv",
+    b"cgroup",
+    b"mountinfo",
+    b"mounts",
+    b"limits",
+];
+
+/// Whether the file lies on an overlay, and its path without links. There is no result if it does not exist.
+fn resolve(directory: c_int, path: &[u8]) -> Option<(bool, Path)> {
+    let (mut text, mut link) = (Path::try_from(path).ok()?, ArrayString::<32>::new());
+    text.try_extend_from_slice(if path.is_empty() { b".\0" } else { b"\0" })
+        .ok()?;
+    // SAFETY: terminated paths, and buffers that the kernel fills as far as it says.
+    unsafe {
+        let fd = sys!(SYS_openat, directory, text.as_ptr(), O_PATH | O_CLOEXEC, 0i32);
+        write!(link, "/proc/self/fd/{fd}\0").ok()?;
+        let mut system: statfs = core::mem::zeroed();
+        sys!(SYS_fstatfs, fd, &raw mut system);
+        let len = sys!(SYS_readlink, link.as_ptr(), text.as_mut_ptr(), text.capacity());
+        sys!(SYS_close, fd);
+        text.set_len(usize::try_from(len).ok()?);
+        Some((system.f_type == OVERLAYFS_SUPER_MAGIC, text))
+    }
+}
+
+fn parent(path: &[u8]) -> &[u8] {
+    let end = path.iter().rposition(|byte| *byte != b'/').unwrap_or(0);
+    &path[..path[..end]
+        .iter()
+        .rposition(|byte| *byte == b'/')
+        .map_or(0, |at| at + 1)]
+}
+
+/// Whether the tool undoes a change of this path: it lies on an overlay, or among the directories of runs, of which `own` is one.
+fn is_private(directory: c_int, path: &[u8], own: &[u8]) -> bool {
+    // Nothing can be changed in a directory that does not exist.
+    let Some((is_on_overlay, path)) = resolve(directory, path).or_else(|| resolve(directory, parent(path))) else {
+        return true;
+    };
+    let has_overlays =
+        report::header(SHARED_FILES_AT).is_some_and(|word| word.load(Relaxed) == SHARES_ALL_BUT_OVERLAYS);
+    let is_below = |(_, root): (bool, Path)| matches!(path.strip_prefix(&root[..]), Some([b'/', ..]));
+    is_on_overlay && has_overlays || resolve(AT_FDCWD, parent(own)).is_some_and(is_below)
+}
+
+impl Layer {
+    /// Emulates a call if it takes a path.
+    pub(super) unsafe fn about_paths(&mut self, number: i64, arguments: [usize; 6]) -> Option<isize> {
+        let [_, b, c, ..] = arguments;
+        let writes = |flags: usize| flags as i32 & (O_ACCMODE | O_CREAT | O_TRUNC) != O_RDONLY;
+        let (at, changes) = match number {
+            SYS_open => (0, writes(b)),
+            SYS_openat => (1, writes(c)),
+            SYS_stat | SYS_lstat | SYS_access | SYS_readlink | SYS_statfs => (0, false),
+            SYS_newfstatat | SYS_statx | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_inotify_add_watch => {
+                (1, false)
+            }
+            SYS_creat | SYS_mkdir | SYS_rmdir | SYS_unlink | SYS_rename | SYS_link | SYS_symlink | SYS_truncate => {
+                (0, true)
+            }
+            SYS_chmod | SYS_chown | SYS_lchown | SYS_mknod | SYS_utime | SYS_utimes => (0, true),
+            SYS_mkdirat | SYS_unlinkat | SYS_renameat | SYS_renameat2 | SYS_linkat | SYS_fchmodat | SYS_fchownat => {
+                (1, true)
+            }
+            SYS_mknodat | SYS_utimensat => (1, true),
+            SYS_symlinkat => (2, true),
+            _ => return None,
+        };
+        let directory = if at == 0 { AT_FDCWD } else { arguments[at - 1] as i32 };
+        let path = arguments[at];
+        // SAFETY: the call's own path. A fault abandons the run.
+        let path = if path == 0 { b"" } else { unsafe { c_string(path as _) } };
+        if let Some(rest) = path.strip_prefix(b"/proc/") {
+            self.looks_at_process(rest);
+        }
+        if path.starts_with(b"/dev/std") || path.starts_with(b"/dev/fd/") {
+            // The tool resets the standard files that the worker does not.
+            self.descriptors.changes(0);
+        }
+        if changes && path != b"/dev/null" {
+            if !is_private(directory, path, self.descriptors.directory) {
+                abandon();
+            }
+            self.descriptors.has_reached_outside = true;
+        }
+        // SAFETY: the caller's promise.
+        let result = unsafe { pass(number, arguments) };
+        Some(if matches!(number, SYS_open | SYS_openat | SYS_creat) {
+            self.descriptors.opened(result)
+        } else {
+            result
+        })
+    }
+
+    /// The run uses this path below `/proc`, where it could see that it has no kernel threads.
+    fn looks_at_process(&mut self, path: &[u8]) {
+        match path.strip_prefix(b"self/").or(path.strip_prefix(b"thread-self/")) {
+            // A start-up reads the mappings only to find its stack.
+            Some(b"maps") if self.fibers.has_created() => self.space.remove_leftovers(),
+            Some(b"maps") => {}
+            Some([b'f', b'd', b'/', b'0'..=b'2']) => _ = self.descriptors.changes(0),
+            Some(name) if ALIKE.contains(&name) || name.starts_with(b"fd/") => {}
+            None if !matches!(path, b"self" | b"thread-self" | [b'0'..=b'9', ..]) => {}
+            _ => abandon(),
+        }
+    }
+}

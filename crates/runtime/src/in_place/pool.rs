@@ -1,0 +1,73 @@
+//! Memory for the copies that snapshots keep. It is read-only once it is sealed, so a wild write of a run cannot change later runs.
+
+use super::{OWN, PAGE};
+use crate::base::sys::sys;
+
+const SIZE: u64 = 4 << 30;
+
+/// One of the pools at the end of the layer's own addresses. It is empty if it is all zeroes.
+pub struct Pool<const NUMBER: u64> {
+    used: u64,
+    sealed: u64,
+}
+
+impl<const NUMBER: u64> Pool<NUMBER> {
+    const START: u64 = OWN.end - (NUMBER + 1) * SIZE;
+
+    /// The bytes that it holds.
+    pub fn size(&self) -> u64 {
+        self.used
+    }
+
+    /// Room for `count` values, which the caller must write.
+    pub fn room<T>(&mut self, count: usize) -> *mut T {
+        let at = self.used.next_multiple_of(align_of::<T>() as u64);
+        self.used = at + (count * size_of::<T>()) as u64;
+        if self.used > SIZE {
+            super::abandon();
+        }
+        (Self::START + at) as *mut T
+    }
+
+    /// A copy, which lives until the pool is cleared.
+    pub fn keep<T: Copy>(&mut self, values: &[T]) -> &'static [T] {
+        let copy = self.room(values.len());
+        // SAFETY: the room that was just taken.
+        unsafe {
+            core::ptr::copy_nonoverlapping(values.as_ptr(), copy, values.len());
+            core::slice::from_raw_parts(copy, values.len())
+        }
+    }
+
+    /// Makes all copies so far read-only.
+    pub fn seal(&mut self) {
+        self.used = self.used.next_multiple_of(PAGE);
+        let from = core::mem::replace(&mut self.sealed, self.used);
+        // SAFETY: the pool's own pages.
+        unsafe {
+            sys!(
+                libc::SYS_mprotect,
+                Self::START + from,
+                self.used - from,
+                libc::PROT_READ
+            )
+        };
+    }
+
+    /// Forgets all copies.
+    ///
+    /// # Safety
+    /// None of them is used again.
+    pub unsafe fn clear(&mut self) {
+        // SAFETY: the pool's own pages.
+        unsafe {
+            sys!(
+                libc::SYS_mprotect,
+                Self::START,
+                self.sealed,
+                libc::PROT_READ | libc::PROT_WRITE
+            )
+        };
+        (self.used, self.sealed) = (0, 0);
+    }
+}

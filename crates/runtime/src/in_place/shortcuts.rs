@@ -1,0 +1,120 @@
+//! Lets the C library's system calls jump to the layer. Their signals would take a sixth of a short run.
+//!
+//! A signal shows where a `syscall` instruction is. If a `mov eax` with the call's number precedes it, that becomes a jump to a stub in
+//! the unused rest of the library's last page of code. The `syscall` itself stays, for whatever jumps to it.
+
+use super::calls::{Call, Caller};
+use super::{Layer, OWN, PAGE, STACK_SIZE, layer};
+use crate::base::sys::{IS_EMULATED, sys};
+use core::arch::global_asm;
+use core::ops::Range;
+use core::sync::atomic::Ordering::Relaxed;
+
+const MOVE: u8 = 0xb8;
+const JUMP: u8 = 0xe9;
+/// The lengths of the `mov` with the `syscall`, and of a stub.
+const SITE: u64 = 7;
+const STUB: u64 = 26;
+
+global_asm!(
+    ".pushsection .text.dh_shortcut,\"ax\",@progbits",
+    // Does what `syscall` does, and goes on at rcx. The C library keeps no wider vectors than these across a call.
+    ".hidden dh_shortcut",
+    ".globl dh_shortcut",
+    "dh_shortcut:",
+    "mov r11, rsp; movabs rsp, {top}",
+    "push r11; push rcx; push r9; push r8; push r10; push rdx; push rsi; push rdi",
+    "mov rdi, rax; mov rsi, rsp; sub rsp, 256",
+    ".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15",
+    "movaps [rsp + 16 * \\n], xmm\\n",
+    ".endr",
+    "call {emulate}",
+    ".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15",
+    "movaps xmm\\n, [rsp + 16 * \\n]",
+    ".endr",
+    "add rsp, 256",
+    "pop rdi; pop rsi; pop rdx; pop r10; pop r8; pop r9; pop rcx; pop rsp",
+    "jmp rcx",
+    ".popsection",
+    top = const OWN.start + (core::mem::offset_of!(Layer, call_stack) + STACK_SIZE) as u64,
+    emulate = sym emulate,
+);
+
+unsafe extern "C" {
+    fn dh_shortcut();
+}
+
+extern "C" fn emulate(number: i64, arguments: &[usize; 6]) -> isize {
+    IS_EMULATED.store(false, Relaxed);
+    let (arguments, caller) = (*arguments, Caller::Shortcut);
+    // SAFETY: the layer was just entered, with the program's own call.
+    let result = unsafe { layer().emulate(number, Call { arguments, caller }) };
+    IS_EMULATED.store(true, Relaxed);
+    result
+}
+
+/// The code of the C library. Its end moves with each stub.
+pub struct Shortcuts(Range<u64>);
+
+impl Shortcuts {
+    pub fn new() -> Shortcuts {
+        let library = crate::base::images::loaded()
+            .into_iter()
+            .find(|image| image.name.ends_with("/libc.so.6"));
+        Shortcuts(library.and_then(|mut image| image.code.pop()).unwrap_or_default())
+    }
+
+    /// The pages that it may change.
+    pub fn pages(&self) -> Range<u64> {
+        self.0.start..self.0.end.next_multiple_of(PAGE)
+    }
+
+    /// Gives a call a shortcut if it can have one. It goes on at the address `next`.
+    pub fn add(&mut self, number: i64, next: u64) {
+        let needs_context = [
+            libc::SYS_clone,
+            libc::SYS_clone3,
+            libc::SYS_rt_sigreturn,
+            libc::SYS_tgkill,
+        ];
+        let (site, stub) = (next - SITE, self.0.end);
+        if !self.0.contains(&(site - 1)) || stub + STUB > self.pages().end || needs_context.contains(&number) {
+            return;
+        }
+        // SAFETY: bytes of the library's code.
+        let [before, found @ .., _, _] = unsafe { *((site - 1) as *const [u8; 1 + SITE as usize]) };
+        let [a, b, c, d] = (number as u32).to_le_bytes();
+        // With this prefix, the move would be one to r8.
+        if found != [MOVE, a, b, c, d] || before & 0xf1 == 0x41 {
+            return;
+        }
+        let distance = |from: u64, to: u64| (to.wrapping_sub(from) as u32).to_le_bytes();
+        let target = (dh_shortcut as *const () as u64).to_le_bytes();
+        // The move, `lea rcx, [next]`, and a jump through the word that follows.
+        let parts: [&[u8]; 5] = [
+            &found,
+            &[0x48, 0x8d, 0x0d],
+            &distance(stub + 12, next),
+            &[0xff, 0x25, 0, 0, 0, 0],
+            &target,
+        ];
+        let mut code = [0u8; STUB as usize];
+        code.iter_mut()
+            .zip(parts.into_iter().flatten())
+            .for_each(|(to, byte)| *to = *byte);
+        let [a, b, c, d] = distance(site + 5, stub);
+        self.0.end += STUB;
+        // SAFETY: unused bytes, and then an instruction that no thread is in.
+        unsafe {
+            let memory = sys!(
+                libc::SYS_open,
+                c"/proc/self/mem".as_ptr(),
+                libc::O_WRONLY | libc::O_CLOEXEC
+            );
+            if sys!(libc::SYS_pwrite64, memory, code.as_ptr(), STUB, stub) == STUB as isize {
+                sys!(libc::SYS_pwrite64, memory, [JUMP, a, b, c, d].as_ptr(), 5usize, site);
+            }
+            sys!(libc::SYS_close, memory);
+        }
+    }
+}
