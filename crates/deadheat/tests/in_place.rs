@@ -8,7 +8,7 @@ const ORDER: &str = r#"
 #define _GNU_SOURCE
 #include <assert.h>
 #include <pthread.h>
-#include <unistd.h>
+#include <sys/mman.h>
 static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;
 static int first;
 static void *work(void *id) {
@@ -130,8 +130,8 @@ fn runs_are_in_place_unless_kernel_threads_are_asked_for() {
 #[test]
 fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
     let place = Place::new("in-place-differs");
-    // No thread of the kernel has so large an id. In place, the threads therefore skip their work, and the program always passes.
-    let source = ORDER.replace("round < ROUNDS", "round < 1 && gettid() < 1 << 22");
+    // Only a worker has this mapping. In place, the threads therefore skip their work, and the program always passes.
+    let source = ORDER.replace("round < ROUNDS", "round < 1 && msync((void *)0x130060000000, 1, 1)");
     place.build("order", &source.replace("CHECK", "first != 2"));
     if is_supported(&place) {
         let (status, printed) = place.run(&["hunt", "--", "./order"]);

@@ -297,7 +297,7 @@ pub fn peek(address: u64, len: u64) -> Vec<u8> {
     let got = unsafe {
         sys!(
             libc::SYS_process_vm_readv,
-            crate::base::sys::getpid(),
+            crate::base::sys::gettid(),
             &raw const own,
             1i32,
             &raw const there,

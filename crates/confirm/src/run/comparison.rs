@@ -33,7 +33,7 @@ macro_rules! fields {
 }
 
 impl Run {
-    /// What differs between the ends and the records of two runs, apart from process ids and times.
+    /// What differs between the ends and the records of two runs, apart from times, and from ids and the work of printing those.
     pub fn difference(&self, other: &Run) -> Option<Difference> {
         fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records))
     }
@@ -47,16 +47,26 @@ impl Records {
                 ..ended.record.clone()
             })
         };
+        // A run that begins after the start-up lacks some of the main thread's.
+        let freed_uses =
+            |records: &Records| Vec::from_iter(records.freed_uses.iter().filter(|used| used.thread.0 != 0).cloned());
         let of_process =
             |(a, b): (&Process, &Process)| fields!(a, b; modules, libraries, threads, thread_names, objects, steps);
         compare("ended", &end(self), &end(other))
             .or_else(|| fields!(self, other; granules, functions, reached, pairs, cycles, meetings, unordered, misuses))
-            .or_else(|| fields!(self, other; freed_uses, deadlock, hang, suspended, contention, contended, weak, log))
+            .or_else(|| fields!(self, other; deadlock, hang, suspended, contention, contended, weak, log))
             .or_else(|| fields!(self, other; ended_early, places, busy, searches, edge_stacks, hand_offs, channels))
             .or_else(|| fields!(self, other; suspicions, sampled, freed_twice, diverged, lock_words, tries_locks))
-            .or_else(|| fields!(self, other; atomic_variables, repeated_steps, notices, lost, steps, observations, work, damage))
+            .or_else(|| fields!(self, other; atomic_variables, repeated_steps, notices, lost, steps, damage))
+            .or_else(|| compare("freed_uses", &freed_uses(self), &freed_uses(other)))
             .or_else(|| fields!(self.generated, other.generated; messages))
-            .or_else(|| compare("switches", &Vec::from_iter(self.switches.decoded()), &Vec::from_iter(other.switches.decoded())))
+            .or_else(|| {
+                compare(
+                    "switches",
+                    &Vec::from_iter(self.switches.decoded()),
+                    &Vec::from_iter(other.switches.decoded()),
+                )
+            })
             .or_else(|| self.processes.iter().zip(&other.processes).find_map(of_process))
     }
 }

@@ -10,6 +10,7 @@ use libc::*;
 pub struct Call<'a> {
     pub arguments: [usize; 6],
     pub caller: Caller<'a>,
+    pub stack_pointer: u64,
 }
 
 /// The way in which a call has come.
@@ -52,7 +53,12 @@ impl Layer {
         }
     }
 
-    unsafe fn about_threads(&mut self, number: i64, Call { arguments, caller }: Call<'_>) -> Option<isize> {
+    unsafe fn about_threads(&mut self, number: i64, call: Call<'_>) -> Option<isize> {
+        let Call {
+            arguments,
+            caller,
+            stack_pointer,
+        } = call;
         let trap = if let Caller::Signal(trap) = caller {
             Some(trap)
         } else {
@@ -72,7 +78,7 @@ impl Layer {
                 (SYS_rt_sigprocmask, _) if b != 0 => pass(number, arguments),
                 (SYS_rt_sigaction, signal) => self.actions.change(signal, b as _, c as _),
                 (SYS_rt_sigpending, _) if running.pending == 0 => pass(number, arguments),
-                (SYS_sigaltstack, _) => self.change_signal_stack(a as _, b as _),
+                (SYS_sigaltstack, _) => self.change_signal_stack(a as _, b as _, stack_pointer),
                 (SYS_rt_sigreturn, _) => self.return_from_handler(trap?),
                 (SYS_tgkill, process) if process == self.pid => {
                     let mut trap = trap;
@@ -228,7 +234,9 @@ impl Layer {
             SYS_setitimer if b != 0 && unsafe { *(b as *const [u64; 4]) } == [0; 4] => {}
             SYS_personality if a as u32 == u32::MAX => {}
             SYS_prlimit64 if a == 0 && c == 0 => {}
-            SYS_process_vm_readv if a as i32 == self.pid => arguments[0] = getpid() as usize,
+            SYS_process_vm_readv if [self.pid, self.fibers.running().id].contains(&(a as i32)) => {
+                arguments[0] = getpid() as usize
+            }
             SYS_prlimit64 if a == 0 => self.space.spend(),
             SYS_chdir | SYS_fchdir | SYS_umask | SYS_setrlimit | SYS_membarrier => self.space.spend(),
             _ => return None,

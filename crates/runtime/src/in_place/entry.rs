@@ -132,17 +132,26 @@ extern "C" fn parent_ended() {
 /// A system call of the runtime. It is emulated on the layer's stack, so that it leaves nothing on the program's.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> isize {
-    extern "C" fn emulate(number: usize, arguments: &[usize; 6]) -> isize {
+    extern "C" fn emulate(number: usize, arguments: &[usize; 6], stack_pointer: u64) -> isize {
         let (arguments, caller) = (*arguments, Caller::Runtime);
         // SAFETY: the layer was just entered.
-        unsafe { layer().emulate(number as i64, Call { arguments, caller }) }
+        unsafe {
+            layer().emulate(
+                number as i64,
+                Call {
+                    arguments,
+                    caller,
+                    stack_pointer,
+                },
+            )
+        }
     }
     IS_EMULATED.store(false, Relaxed);
     let result;
     // SAFETY: the layer's stack is not in use, and its top is aligned.
     unsafe {
         asm!(
-            "mov r12, rsp", "mov rsp, {top}", "call {emulate}", "mov rsp, r12",
+            "mov r12, rsp", "mov rsp, {top}", "mov rdx, r12", "call {emulate}", "mov rsp, r12",
             top = in(reg) layer().call_stack.top(), emulate = sym emulate,
             in("rdi") number, in("rsi") arguments, lateout("rax") result, out("r12") _, clobber_abi("C"),
         );
@@ -180,9 +189,19 @@ extern "C" fn signalled(signal: c_int, info: &mut siginfo_t, context: &mut ucont
     if !layer.space.is_restored(&layer.shortcuts.pages()) {
         layer.shortcuts.add(number, register(libc::REG_RIP) as u64);
     }
+    let stack_pointer = register(libc::REG_RSP) as u64;
     let caller = Caller::Signal(Trap { info, context });
     // SAFETY: the program's own call.
-    let result = unsafe { layer.emulate(number, Call { arguments, caller }) };
+    let result = unsafe {
+        layer.emulate(
+            number,
+            Call {
+                arguments,
+                caller,
+                stack_pointer,
+            },
+        )
+    };
     context.uc_mcontext.gregs[libc::REG_RAX as usize] = result as i64;
     IS_EMULATED.store(true, Relaxed);
     // SAFETY: the registers that the kernel has saved. Returning through the kernel would take as long again.

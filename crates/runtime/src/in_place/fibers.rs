@@ -8,8 +8,6 @@ use arrayvec::ArrayVec;
 use core::sync::atomic::Ordering::Relaxed;
 
 const MAX_FIBERS: usize = 1 << 17;
-/// The ids of fibers lie above all that the kernel gives out.
-const FIRST_ID: i32 = 1 << 22;
 /// The flags with which the C library creates a thread.
 const THREAD: u64 = (libc::CLONE_VM
     | libc::CLONE_FS
@@ -136,8 +134,9 @@ impl Fibers {
         if child == NONE || new.flags != THREAD {
             abandon();
         }
-        let (parent, id) = (*self.running(), FIRST_ID + self.created);
+        // The ids look like the kernel's, since programs print them. No call takes them to the kernel.
         self.created += 1;
+        let (parent, id) = (*self.running(), self.main().id + self.created);
         let Slot { fiber, first, vectors } = &mut self.slots[child as usize];
         *fiber = Fiber {
             registers: Registers::new(),

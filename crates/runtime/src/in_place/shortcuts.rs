@@ -24,7 +24,7 @@ global_asm!(
     "dh_shortcut:",
     "mov r11, rsp; movabs rsp, {top}",
     "push r11; push rcx; push r9; push r8; push r10; push rdx; push rsi; push rdi",
-    "mov rdi, rax; mov rsi, rsp; sub rsp, 256",
+    "mov rdi, rax; mov rsi, rsp; mov rdx, r11; sub rsp, 256",
     ".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15",
     "movaps [rsp + 16 * \\n], xmm\\n",
     ".endr",
@@ -44,11 +44,20 @@ unsafe extern "C" {
     fn dh_shortcut();
 }
 
-extern "C" fn emulate(number: i64, arguments: &[usize; 6]) -> isize {
+extern "C" fn emulate(number: i64, arguments: &[usize; 6], stack_pointer: u64) -> isize {
     IS_EMULATED.store(false, Relaxed);
     let (arguments, caller) = (*arguments, Caller::Shortcut);
     // SAFETY: the layer was just entered, with the program's own call.
-    let result = unsafe { layer().emulate(number, Call { arguments, caller }) };
+    let result = unsafe {
+        layer().emulate(
+            number,
+            Call {
+                arguments,
+                caller,
+                stack_pointer,
+            },
+        )
+    };
     IS_EMULATED.store(true, Relaxed);
     result
 }

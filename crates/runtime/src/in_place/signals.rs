@@ -114,11 +114,26 @@ impl Layer {
         }
     }
 
-    /// Emulates `sigaltstack` outside of a handler on that stack.
+    /// Emulates `sigaltstack`.
     ///
     /// # Safety
     /// As the system call.
-    pub(super) unsafe fn change_signal_stack(&mut self, new: *const libc::stack_t, old: *mut libc::stack_t) -> isize {
+    pub(super) unsafe fn change_signal_stack(
+        &mut self,
+        new: *const libc::stack_t,
+        old: *mut libc::stack_t,
+        pointer: u64,
+    ) -> isize {
+        let mut present = self.fibers.running().signal_stack;
+        if holds(&present, pointer) {
+            present.ss_flags = libc::SS_ONSTACK;
+            // SAFETY: the caller's promise.
+            return if new.is_null() {
+                unsafe { exchange(&mut present, None, old) }
+            } else {
+                -(libc::EPERM as isize)
+            };
+        }
         // SAFETY: the caller's promise.
         unsafe {
             let new = new.as_ref().map(|new| match new.ss_flags {
