@@ -187,6 +187,11 @@ pub(crate) fn observable(run: &Run) -> String {
     let mut records = run.records.clone();
     let named = records.processes.iter_mut().flat_map(|process| process.objects.drain());
     let mut objects: Vec<String> = named.map(|object| format!("{object:?}")).collect();
+    let names = records
+        .processes
+        .iter_mut()
+        .flat_map(|process| process.thread_names.drain());
+    objects.extend(names.map(|name| format!("{name:?}")));
     objects.sort();
     records.ended.iter_mut().for_each(|ended| ended.record.pid = 0);
     records.started.iter_mut().for_each(|started| started.pid = 0);

@@ -10,6 +10,7 @@
 //! The state of this layer lies outside the memory that is restored. The layer never allocates and is never entered twice.
 
 mod calls;
+mod control;
 mod descriptors;
 mod entry;
 pub mod fibers;
@@ -23,26 +24,15 @@ mod shortcuts;
 mod signals;
 mod snapshots;
 
+pub use control::Event;
+
 use crate::base::sys::{self, sys};
-use crate::thread::registers::{Registers, dh_exchange, dh_go_on};
+use crate::thread::registers::{Registers, dh_exchange};
+use control::{OWN, control};
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 
-/// The addresses of this layer's own memory, far from the program's mappings.
-const OWN: Range<u64> = 0x1300_8000_0000..0x1304_0000_0000;
-const PAGE: u64 = 4096;
 const STACK_SIZE: usize = 64 << 10;
-
-/// Why a run has returned to the driver.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Event {
-    /// The program waits for the driver to take a snapshot.
-    Paused,
-    /// The run has ended with this status of `waitpid`.
-    Ended(i32),
-    /// The run cannot be made in place, because of the system call with this number.
-    Abandoned(u32),
-}
 
 #[repr(C, align(64))]
 struct Stack([u8; STACK_SIZE]);
@@ -59,10 +49,6 @@ pub struct Layer {
     /// The stack of signal handlers and of emulated calls. Its overflow would fault below [`OWN`].
     call_stack: Stack,
     driver_stack: Stack,
-    driver: Registers,
-    event: Event,
-    /// The number of the call that is being emulated.
-    call: u32,
     /// The process id that runs are told. It is the server's, which the C library has stored.
     pid: i32,
     /// What the kernel answers to a `clone3` without arguments.
@@ -74,6 +60,8 @@ pub struct Layer {
     snapshots: snapshots::Snapshots,
     fibers: fibers::Fibers,
 }
+
+const _: () = assert!(size_of::<Layer>() as u64 <= control::CONTROL_AT - OWN.start);
 
 /// The state of the layer.
 ///
@@ -141,7 +129,7 @@ pub unsafe fn start<T>(origin: Origin, makes_one_run: bool, driver: DriverFuncti
         if mapped as u64 != OWN.start || !Registers::can_be_exchanged() {
             return false;
         }
-        (&raw mut (*(OWN.start as *mut Layer)).event).write(Event::Paused);
+        control::start();
         let layer = layer();
         (layer.pid, layer.shortcuts) = (origin.pid, shortcuts::Shortcuts::new());
         layer.clone3_error = sys!(libc::SYS_clone3, 0usize, 0usize);
@@ -155,10 +143,9 @@ pub unsafe fn start<T>(origin: Origin, makes_one_run: bool, driver: DriverFuncti
         }
         layer.descriptors.start(layer.space.pages.tables.0);
         let frame = (layer.driver_stack.top() - 8) as *mut [u64; 8];
-        layer.driver = layer.fibers.main().registers;
-        layer
-            .driver
-            .begin_with(&mut *frame.sub(1), driver as usize, (&raw mut *argument).cast(), None);
+        let registers = &mut control().driver;
+        *registers = layer.fibers.main().registers;
+        registers.begin_with(&mut *frame.sub(1), driver as usize, (&raw mut *argument).cast(), None);
         pause();
     }
     true
@@ -170,8 +157,8 @@ pub fn pause() {
     // SAFETY: the driver's registers are saved while a run goes on.
     unsafe {
         let layer = layer();
-        layer.event = Event::Paused;
-        dh_exchange(&raw mut layer.fibers.running().registers, &raw mut layer.driver, 0);
+        control().event = Event::Paused;
+        dh_exchange(&raw mut layer.fibers.running().registers, &raw mut control().driver, 0);
     }
     sys::IS_EMULATED.store(true, Relaxed);
 }
@@ -202,27 +189,6 @@ pub fn discarding(discard: impl FnOnce()) {
     discard();
     // SAFETY: as above.
     unsafe { layer().space.pages.is_current = false };
-}
-
-impl Layer {
-    /// Returns to the driver for good.
-    fn leave(&mut self, event: Event) -> ! {
-        sys::IS_EMULATED.store(false, Relaxed);
-        self.event = event;
-        // SAFETY: the driver's registers are saved while a run goes on.
-        unsafe { dh_go_on(&raw mut self.driver) }
-    }
-}
-
-/// Gives up the run, because of the call that is being emulated.
-fn abandon() -> ! {
-    // SAFETY: the callers do not go on.
-    let layer = unsafe { layer() };
-    // The driver itself has failed, which the tool notices by the end of the worker.
-    if !layer.driver.are_saved() {
-        sys::exit_group(crate::base::settings::REFUSED);
-    }
-    layer.leave(Event::Abandoned(layer.call))
 }
 
 /// The driver's access to the layer.
@@ -287,8 +253,10 @@ impl Driver {
     pub fn resume(&mut self) -> Event {
         let layer = self.layer();
         // SAFETY: the main fiber is paused.
-        unsafe { dh_exchange(&raw mut layer.driver, &raw mut layer.fibers.main().registers, 0) };
-        self.layer().event
+        unsafe {
+            dh_exchange(&raw mut control().driver, &raw mut layer.fibers.main().registers, 0);
+            control().event
+        }
     }
 
     /// Releases what the run has left open, as the end of a process would.

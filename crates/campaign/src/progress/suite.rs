@@ -168,7 +168,7 @@ mod tests {
         progress.end("b", Some((&["F1".into()], 0)));
         assert_eq!(
             lock(&progress.state).line(),
-            "2 of 3 tests checked, 25 % of the price of 10.0 s spent, 1 finding"
+            "2 of 3 tests checked, 24 % of the price of 9.5 s spent, 1 finding"
         );
         assert_eq!(
             lock(&progress.state).short_line(),

@@ -8,7 +8,7 @@
 //! Checkpoints are given up, and runs start from scratch again, when the start-up is short, writes files or leaves state
 //! that cannot be forked, when runs keep changing files, and when a repetition from scratch differs from its forked run.
 
-use super::in_place::Attempt;
+use super::in_place::state::Attempt;
 use super::serving::Hired;
 use super::{End, Host, Prepared, Run, RunError, Stage};
 use crate::run::output::Growing;

@@ -32,7 +32,7 @@ pub struct Host {
     probes: Mutex<BTreeMap<Wanted, Result<Isolation, String>>>,
     /// Executables that did not start as servers.
     pub(super) unserved: Executables,
-    pub(super) in_place: super::in_place::Tally,
+    pub(super) in_place: super::in_place::state::Tally,
 }
 
 #[derive(Debug, Default)]

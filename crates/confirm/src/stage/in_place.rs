@@ -2,8 +2,10 @@
 
 mod checking;
 mod from_start;
+pub(super) mod state;
 
 pub use checking::difference;
+pub use state::obstacle;
 
 use super::place::unusual_stack;
 use super::{Begin, End, Run, RunError, Stage, StopReason};
@@ -13,102 +15,15 @@ use crate::run::server::{READY, Server};
 use crate::run::worker::{Reply, Worker};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::worker::{PLAN_AT, answer};
-use std::collections::BTreeMap;
+use state::{Attempt, CANNOT_RESTORE, IS_UNSUPPORTED, SETTING, Setting};
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 /// A stage makes runs in place while at most one in this many is abandoned, and keeps workers while at most as many spend theirs.
 const RUNS_PER_LOSS: u64 = 8;
-
-#[derive(PartialEq, Eq)]
-enum Setting {
-    Off,
-    On,
-    /// Each host prints how its runs were made.
-    Count,
-    /// Every reset is verified, more runs are repeated, and a difference is an error.
-    Check,
-}
-
-static SETTING: LazyLock<Setting> = LazyLock::new(|| {
-    let is = |name: &str, value: &str| std::env::var_os(name).is_some_and(|given| given == value);
-    match () {
-        () if is("DEADHEAT_SWITCHING", "kernel") => Setting::Off,
-        () if is("DEADHEAT_IN_PLACE", "count") => Setting::Count,
-        () if is("DEADHEAT_IN_PLACE", "check") => Setting::Check,
-        () => Setting::On,
-    }
-});
-static IS_UNSUPPORTED: AtomicBool = AtomicBool::new(false);
-static CANNOT_RESTORE: AtomicBool = AtomicBool::new(false);
-
-/// Why runs are not made in place at all, as far as the workers so far have shown.
-pub fn obstacle() -> Option<&'static str> {
-    match () {
-        () if *SETTING == Setting::Off => Some("DEADHEAT_SWITCHING is set to kernel"),
-        () if IS_UNSUPPORTED.load(Relaxed) => Some("the system refuses syscall user dispatch (Linux 5.11)"),
-        () if CANNOT_RESTORE.load(Relaxed) => Some("the system does not show which pages were written (Linux 6.7)"),
-        () => None,
-    }
-}
-
-/// What has become of a stage's runs in place.
-#[derive(Debug, Default)]
-pub(super) struct Experience {
-    is_off: AtomicBool,
-    made: AtomicU64,
-    abandoned: AtomicU64,
-    /// The runs that have ended a worker which could have made more.
-    spent: AtomicU64,
-    /// Runs are expected to come to the end of a start-up.
-    pub has_start_up: AtomicBool,
-    /// A worker has executed a start-up and kept no snapshot of it.
-    pub lacks_snapshot: AtomicBool,
-}
-
-/// What has become of a request for a run.
-pub(super) struct Attempt {
-    /// It is none if the run must be made in another way.
-    pub run: Option<Run>,
-    /// The flags of the worker's answer.
-    flags: u32,
-}
-
-impl Attempt {
-    /// Whether the answer has one of these flags of [`answer`].
-    pub(super) fn has(&self, flags: u32) -> bool {
-        self.flags & flags != 0
-    }
-}
-
-/// How the runs of a host were made, for the setting that prints that.
-#[derive(Debug, Default)]
-pub(super) struct Tally(Mutex<BTreeMap<String, u64>>);
-
-impl Tally {
-    pub(super) fn add(&self, way: impl FnOnce() -> String) {
-        if *SETTING == Setting::Count {
-            *self
-                .0
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .entry(way())
-                .or_default() += 1;
-        }
-    }
-}
-
-impl Drop for Tally {
-    fn drop(&mut self) {
-        for (way, count) in self.0.get_mut().unwrap_or_else(PoisonError::into_inner) {
-            eprintln!("deadheat: runs {way}: {count}");
-        }
-    }
-}
 
 impl Stage {
     /// Runs that were made in place.

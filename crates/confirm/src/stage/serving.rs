@@ -27,7 +27,7 @@ pub(super) struct Serving {
     pub served: AtomicU64,
     /// The servers that a run left unusable.
     lost: AtomicU64,
-    pub in_place: super::in_place::Experience,
+    pub in_place: super::in_place::state::Experience,
 }
 
 /// A server that a stage has taken for one run.

@@ -175,7 +175,7 @@ fn a_small_share_finds_the_bug_of_one_test_in_code_that_others_pass() {
     let unchanged = test(&place, &[]);
     assert_eq!(with_findings(&unchanged), [9, 11]);
     let [price, spent] = ["seconds", "spent_seconds"].map(|key| unchanged["stats"]["price"][key].as_f64().unwrap());
-    let detection = (price - 0.4 * TESTS as f64 - 5.0) / 2.0;
+    let detection = (price - 0.15 * TESTS as f64 - 5.0) / 2.0;
     assert!((spent - detection).abs() < 0.001, "{spent} for {detection}");
     let search = |report: &Value| report["tests"][9]["search"]["occurrences"].clone();
     assert_eq!(search(&unchanged), search(&first));

@@ -1,9 +1,10 @@
 //! What becomes of each system call in a run in place. A call that is not listed abandons the run.
 #![allow(non_upper_case_globals)]
 
+use super::Layer;
+use super::control::{Event, abandon, control, leave};
 use super::entry::Trap;
 use super::fibers::NewThread;
-use super::{Event, Layer, abandon};
 use crate::base::sys::{getpid, syscall6};
 use libc::*;
 
@@ -32,7 +33,8 @@ impl Layer {
     /// # Safety
     /// As the system call.
     pub(super) unsafe fn emulate(&mut self, number: i64, call: Call<'_>) -> isize {
-        self.call = number as u32;
+        // SAFETY: the layer is entered.
+        unsafe { control() }.call = number as u32;
         let (arguments, is_from_library) = (call.arguments, !matches!(call.caller, Caller::Runtime));
         // SAFETY: the caller's promise.
         unsafe {
@@ -87,7 +89,7 @@ impl Layer {
                     self.send(b as i32, c as i32, trap)
                 }
                 (SYS_exit, status) => self.end_thread(status),
-                (SYS_exit_group, status) => self.leave(Event::Ended((status & 255) << 8)),
+                (SYS_exit_group, status) => leave(Event::Ended((status & 255) << 8)),
                 // Containers refuse this call, and the C library then gives its threads another bottom frame.
                 (SYS_clone3, _) if self.clone3_error != -(EINVAL as isize) => self.clone3_error,
                 (SYS_clone | SYS_clone3, _) => {

@@ -1,6 +1,6 @@
 //! The file descriptors of a run in place. Those that it creates are closed when it ends, and the standard ones are rewound.
 
-use super::abandon;
+use super::control::abandon;
 use super::pool::Pool;
 use crate::base::sys::{open_as, sys};
 use arrayvec::ArrayVec;

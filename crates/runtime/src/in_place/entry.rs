@@ -4,7 +4,8 @@
 //! reach the kernel.
 
 use super::calls::{Call, Caller};
-use super::{STACK_SIZE, Stack, abandon, layer};
+use super::control::abandon;
+use super::{STACK_SIZE, Stack, layer};
 use crate::base::sys::{IS_EMULATED, exit_group, sys};
 use core::arch::{asm, global_asm};
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};

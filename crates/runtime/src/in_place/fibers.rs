@@ -1,7 +1,8 @@
 //! The threads of a run in place. They share one kernel thread, and the scheduler switches between them directly.
 
+use super::control::{Event, abandon, leave};
 use super::entry::{Context, Trap, dh_resume};
-use super::{Event, Layer, abandon, layer};
+use super::{Layer, layer};
 use crate::base::sys::{IS_EMULATED, sys};
 use crate::thread::registers::{self, Registers, dh_exchange, dh_go_on};
 use arrayvec::ArrayVec;
@@ -172,7 +173,7 @@ impl Layer {
             if fibers.has_created() {
                 abandon();
             }
-            self.leave(Event::Ended((status & 255) << 8));
+            leave(Event::Ended((status & 255) << 8));
         }
         let ended = core::mem::replace(&mut fibers.running, next);
         // SAFETY: the word that the thread has named.

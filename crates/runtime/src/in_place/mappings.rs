@@ -10,9 +10,9 @@ mod restoring;
 
 pub use restoring::Memory;
 
+use super::control::{OWN, PAGE, abandon};
 use super::pages::Pages;
 use super::ranges::{CAPACITY, Piece, Ranges};
-use super::{OWN, PAGE, abandon};
 use crate::base::sys::sys;
 use core::ops::Range;
 use libc::{

@@ -1,6 +1,6 @@
 //! What the kernel tells of the worker's pages.
 
-use super::{PAGE, abandon};
+use super::control::{PAGE, abandon};
 use crate::base::sys::sys;
 use core::ops::Range;
 

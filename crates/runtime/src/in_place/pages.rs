@@ -3,10 +3,10 @@
 //! A worker is a fork, so its first write to any page is a fault that the kernel counts. The page tables are searched only if that
 //! count has risen. A page that was ever written stays in the list of *written* pages, and is compared at every reset.
 
+use super::control::{PAGE, abandon};
 use super::page_tables::{PageTables, faults};
 use super::pool::Pool;
 use super::ranges::Ranges;
-use super::{PAGE, abandon};
 use crate::base::sys::sys;
 use arrayvec::{ArrayString, ArrayVec};
 use core::fmt::Write;

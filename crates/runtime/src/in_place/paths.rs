@@ -3,8 +3,9 @@
 //! A run may change only files that no later run sees. It could be abandoned before it has cleaned up, and would then be made again.
 #![allow(non_upper_case_globals)]
 
+use super::Layer;
 use super::calls::pass;
-use super::{Layer, abandon};
+use super::control::abandon;
 use crate::base::bytes::c_string;
 use crate::base::report;
 use crate::base::sys::sys;

@@ -1,6 +1,6 @@
 //! Memory for the copies that snapshots keep. It is read-only once it is sealed, so a wild write of a run cannot change later runs.
 
-use super::{OWN, PAGE};
+use super::control::{OWN, PAGE};
 use crate::base::sys::sys;
 
 const SIZE: u64 = 4 << 30;
@@ -24,7 +24,7 @@ impl<const NUMBER: u64> Pool<NUMBER> {
         let at = self.used.next_multiple_of(align_of::<T>() as u64);
         self.used = at + (count * size_of::<T>()) as u64;
         if self.used > SIZE {
-            super::abandon();
+            super::control::abandon();
         }
         (Self::START + at) as *mut T
     }

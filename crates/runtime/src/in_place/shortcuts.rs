@@ -4,7 +4,8 @@
 //! the unused rest of the library's last page of code. The `syscall` itself stays, for whatever jumps to it.
 
 use super::calls::{Call, Caller};
-use super::{Layer, OWN, PAGE, STACK_SIZE, layer};
+use super::control::{OWN, PAGE};
+use super::{Layer, STACK_SIZE, layer};
 use crate::base::sys::{IS_EMULATED, sys};
 use core::arch::global_asm;
 use core::ops::Range;

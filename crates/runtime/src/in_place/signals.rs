@@ -2,9 +2,10 @@
 //!
 //! The scheduler delivers all other signals itself, so none is ever pending here.
 
+use super::Layer;
+use super::control::{Event, abandon, leave};
 use super::entry::{Trap, dh_handler_returns, dh_signal_return};
 use super::fibers::{Fiber, NO_SIGNAL_STACK};
-use super::{Event, Layer, abandon};
 use crate::base::sys::{IS_EMULATED, sys};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -127,12 +128,11 @@ impl Layer {
         let mut present = self.fibers.running().signal_stack;
         if holds(&present, pointer) {
             present.ss_flags = libc::SS_ONSTACK;
+            if !new.is_null() {
+                return -(libc::EPERM as isize);
+            }
             // SAFETY: the caller's promise.
-            return if new.is_null() {
-                unsafe { exchange(&mut present, None, old) }
-            } else {
-                -(libc::EPERM as isize)
-            };
+            return unsafe { exchange(&mut present, None, old) };
         }
         // SAFETY: the caller's promise.
         unsafe {
@@ -168,7 +168,7 @@ impl Layer {
         match (handler, signal, trap) {
             (libc::SIG_IGN, ..) | (libc::SIG_DFL, SIGCHLD | SIGCONT | SIGURG | SIGWINCH, _) => 0,
             (libc::SIG_DFL, SIGSTOP..=SIGTTOU, _) => abandon(),
-            (libc::SIG_DFL, ..) => self.leave(Event::Ended(signal)),
+            (libc::SIG_DFL, ..) => leave(Event::Ended(signal)),
             (.., Some(trap)) => {
                 // SAFETY: no arguments. The words are the start of a `siginfo_t` for a signal that was sent.
                 unsafe {
@@ -193,7 +193,7 @@ impl Layer {
     /// Does what the kernel would do about a fault.
     pub(super) fn deliver_fault(&mut self, signal: i32, trap: Trap<'_>) -> ! {
         if self.actions.of(signal).handler <= libc::SIG_IGN || self.fibers.running().mask & bit(signal) != 0 {
-            self.leave(Event::Ended(signal));
+            leave(Event::Ended(signal));
         }
         self.call_handler(signal, trap)
     }

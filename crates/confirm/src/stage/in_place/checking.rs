@@ -1,6 +1,6 @@
 //! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
 
-use super::{SETTING, Setting};
+use super::state::{SETTING, Setting};
 use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -2,10 +2,10 @@
 
 use super::{ALL, AddressSpace, Area, Kind, Layout, WRITABLE, common, set};
 use crate::base::sys::sys;
+use crate::in_place::control::{PAGE, abandon};
 use crate::in_place::pages::{self, Contents, Page};
 use crate::in_place::pool::Pool;
 use crate::in_place::ranges::Piece;
-use crate::in_place::{PAGE, abandon};
 use core::arch::x86_64::{__m256i, _mm256_or_si256, _mm256_testz_si256, _mm256_xor_si256};
 use core::ops::Range;
 use libc::{PROT_READ, PROT_WRITE};
