@@ -20,6 +20,8 @@ const FRAME: &str = r#"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -315,6 +317,7 @@ fn handlers_files_and_descriptors_begin_anew() {
 
 #[test]
 fn what_test_frameworks_do_needs_no_other_process() {
+    let events = "epoll_ctl(fd = epoll_create1(0), EPOLL_CTL_ADD, n = eventfd(0, 0), &(struct epoll_event){EPOLLIN})";
     let programs = [
         (
             "raised",
@@ -322,6 +325,24 @@ fn what_test_frameworks_do_needs_no_other_process() {
                 "signal(SIGSEGV, again)",
                 "if (!(n = sigsetjmp(back, 1))) *p = 1",
                 "",
+                "",
+            ],
+        ),
+        (
+            "epoll",
+            [
+                events,
+                "epoll_wait(fd, &(struct epoll_event){}, 1, 1000)",
+                "eventfd_write(n, 1)",
+                "",
+            ],
+        ),
+        (
+            "flags",
+            [
+                "",
+                "volatile long double z = 0; z = 1 / z",
+                r#"short word; asm volatile("fnstsw %0" : "=m"(word)); n = word & 63"#,
                 "",
             ],
         ),

@@ -70,7 +70,8 @@ impl Stage {
             true => self.by_checkpoint(plan, false),
             false => self.by_server(plan),
         };
-        run.map(|run| checking::checked(run, repeat)).transpose()
+        run.map(|run| checking::checked(run, &self.serving.in_place.has_failed, repeat))
+            .transpose()
     }
 
     /// Starts a worker of a server, or of its checkpoint, with the strings of this command.

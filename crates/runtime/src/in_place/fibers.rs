@@ -154,7 +154,7 @@ impl Fibers {
         // SAFETY: the fiber's own room, the kernel's context, and the caller's word.
         unsafe {
             let vector_state = &*trap.context.uc_mcontext.fpregs;
-            let modes = Some((vector_state.mxcsr, vector_state.cwd));
+            let modes = Some((vector_state.mxcsr, vector_state.cwd, vector_state.swd));
             fiber.registers.take_room(vectors.as_mut_ptr(), vectors.len());
             let (function, argument) = (dh_resume as *const () as usize, (&raw mut first.0).cast());
             fiber.registers.begin_with(&mut first.1, function, argument, modes);

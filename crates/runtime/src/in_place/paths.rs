@@ -95,7 +95,9 @@ impl Layer {
         let path = arguments[at];
         // SAFETY: the call's own path. A fault abandons the run.
         let path = if path == 0 { b"" } else { unsafe { c_string(path as _) } };
-        if let Some(rest) = path.strip_prefix(b"/proc/") {
+        // Only the runtime opens this directory by that call. It looks for sockets, and the layer has none.
+        let lists_sockets = number == SYS_open && path == b"/proc/self/fd";
+        if let Some(rest) = path.strip_prefix(b"/proc/").filter(|_| !lists_sockets) {
             self.looks_at_process(rest);
         }
         if path.starts_with(b"/dev/std") || path.starts_with(b"/dev/fd/") {
@@ -124,7 +126,7 @@ impl Layer {
             Some(b"maps") if self.fibers.has_created() => self.space.remove_leftovers(),
             Some(b"maps") => {}
             Some([b'f', b'd', b'/', b'0'..=b'2']) => _ = self.descriptors.changes(0),
-            Some(name) if ALIKE.contains(&name) || name.starts_with(b"fd/") => {}
+            Some(name) if ALIKE.contains(&name) || name.starts_with(b"fd/") || name.starts_with(b"fdinfo/") => {}
             None if !matches!(path, b"self" | b"thread-self" | [b'0'..=b'9', ..]) => {}
             _ => abandon(),
         }

@@ -93,6 +93,9 @@ pub unsafe extern "C" fn __libc_start_main(
 /// Ends the process.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn exit(status: c_int) -> ! {
+    if let Some(t) = running::me().filter(|_| ending::HAS_WAITED_FOR_ALL.load(Relaxed)) {
+        observe::acquire_all(t.id);
+    }
     token::leave_process();
     super::openmp::before_exit();
     // SAFETY: does not return.

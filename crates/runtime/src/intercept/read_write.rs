@@ -91,6 +91,9 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
         if result < 0 {
             // That nobody reads any more, say.
             told(t, fd);
+            if result == -libc::EPIPE as isize {
+                crate::os::signals::broken_pipe(t);
+            }
             return if done > 0 { done as isize } else { c_result(result) };
         }
         done += result as usize;

@@ -114,8 +114,12 @@ pub fn not_yet() {
     ENDED.store(false, Release);
 }
 
+/// The process exits because all its threads have ended.
+pub static HAS_WAITED_FOR_ALL: AtomicBool = AtomicBool::new(false);
+
 /// The last thread of a process leaves: the process ends as if `main` had returned 0.
 pub fn exit_for_last(_t: &Thread) -> ! {
+    HAS_WAITED_FOR_ALL.store(true, Release);
     // SAFETY: runs exit handlers on this thread, with the token.
     unsafe { libc_exit(0) }
 }

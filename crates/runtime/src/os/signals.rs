@@ -170,6 +170,16 @@ pub fn collect() {
     }
 }
 
+/// A write of this thread has failed with `EPIPE`. If the kernel has sent a signal for that, the handler runs before the call returns.
+pub fn broken_pipe(t: &Thread) {
+    let signal = bit(libc::SIGPIPE);
+    if ARRIVED.fetch_and(!signal, AcqRel) & signal != 0 {
+        t.pending.update(|old| old | signal);
+        t.raised.set(signal & !t.mask.get());
+        deliver(t);
+    }
+}
+
 /// Who takes a signal that is for the process.
 fn taker(signal: i32) -> Option<&'static Thread> {
     let bit = bit(signal);

@@ -51,10 +51,10 @@ impl Registers {
     }
 
     /// Makes these the registers of a thread that calls `function` with `argument`, on the stack that ends with `frame`. `modes` are its
-    /// MXCSR and its x87 control word, unless it has the usual ones.
-    pub fn begin_with(&mut self, frame: &mut [u64; 8], function: usize, argument: *mut c_void, modes: Option<(u32, u16)>) {
-        let (vector_modes, x87_modes) = modes.unwrap_or((0x1f80, 0x37f));
-        let modes = u64::from(vector_modes) | u64::from(x87_modes) << 32;
+    /// MXCSR and its x87 control and status words, unless it has the usual ones.
+    pub fn begin_with(&mut self, frame: &mut [u64; 8], function: usize, argument: *mut c_void, modes: Option<(u32, u16, u16)>) {
+        let (vector_modes, x87_modes, x87_flags) = modes.unwrap_or((0x1f80, 0x37f, 0));
+        let modes = u64::from(vector_modes) | u64::from(x87_modes) << 32 | u64::from(x87_flags) << 48;
         *frame = [modes, 0, 0, 0, function as u64, argument as u64, 0, dh_begin as *const () as u64];
         (self.stack, self.whole) = (frame.as_ptr() as u64, 0);
     }
@@ -146,7 +146,7 @@ global_asm!(
     ".type dh_exchange,@function",
     "dh_exchange:",
     "push rbp; push rbx; push r12; push r13; push r14; push r15",
-    "sub rsp, 8; stmxcsr [rsp]; fnstcw [rsp + 4]",
+    "sub rsp, 8; stmxcsr [rsp]; fnstcw [rsp + 4]; fnstsw [rsp + 6]",
     "mov [rdi + {whole}], edx",
     "mov ecx, edx",
     "jecxz 8f",
@@ -164,6 +164,10 @@ global_asm!(
     "xor edx, edx",
     "xrstor64 [r9]",
     "3:",
+    // Each thread has its own x87 exception flags, which only a whole environment can load.
+    "mov r9, [rsi + {stack}]; fnstsw ax; xor al, [r9 + 6]; jz 4f",
+    "fnstenv [rsp - 32]; xor [rsp - 28], al; fldenv [rsp - 32]",
+    "4:",
     "mov rax, [rsi + {pointer}]",
     "wrfsbase rax",
     "mov rsp, [rsi + {stack}]",

@@ -3,7 +3,7 @@
 use super::state::{SETTING, Setting};
 use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 /// The first run in place that is repeated, and the distance of later ones.
 const FIRST: u64 = 16;
@@ -24,13 +24,19 @@ pub fn difference() -> Option<&'static str> {
 }
 
 /// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
-pub(super) fn checked(run: Run, repeat: impl Fn() -> Result<Option<Run>, RunError>) -> Result<Run, RunError> {
+/// `has_failed` says whether an earlier run of its stage has failed. The first that does is always repeated.
+pub(super) fn checked(
+    run: Run,
+    has_failed: &AtomicBool,
+    repeat: impl Fn() -> Result<Option<Run>, RunError>,
+) -> Result<Run, RunError> {
     let has_ended = |run: &Run| !matches!(run.end, End::Stopped(_));
+    let is_first_failure = || run.end != End::Exit(0) && !has_failed.swap(true, Relaxed);
     let is_due = || match RUNS.fetch_add(1, Relaxed) + 1 {
         number if *SETTING == Setting::Check => number <= 2 * FIRST || number.is_multiple_of(CHECKED_INTERVAL),
         number => number % INTERVAL == FIRST,
     };
-    if !has_ended(&run) || run.records.counts().switches > MAX_SWITCHES || !is_due() {
+    if !has_ended(&run) || run.records.counts().switches > MAX_SWITCHES || !is_due() && !is_first_failure() {
         return Ok(run);
     }
     let repeat = || Ok::<_, RunError>(repeat()?.filter(has_ended));

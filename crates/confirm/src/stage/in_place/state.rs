@@ -41,6 +41,7 @@ pub fn obstacle() -> Option<&'static str> {
 #[derive(Debug, Default)]
 pub(in crate::stage) struct Experience {
     pub is_off: AtomicBool,
+    pub has_failed: AtomicBool,
     pub made: AtomicU64,
     pub abandoned: AtomicU64,
     /// The runs that have ended a worker which could have made more.
