@@ -5,7 +5,7 @@ mod noting;
 use crate::run::records::Records;
 use deadheat_wire::record::Notice;
 use deadheat_wire::usage::{FileUse, Use};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -31,6 +31,8 @@ pub struct Usage {
     pub libraries: BTreeSet<OsString>,
     /// The programs that processes tried to start: paths, or names to search for.
     pub programs: BTreeSet<PathBuf>,
+    /// Those of `files` that lie outside the runs' directories. Each run repeats the hundreds of a Python start-up, and paths compare slowly.
+    noted: HashMap<Vec<u8>, FileUse>,
     has_runs: bool,
     is_incomplete: bool,
 }
@@ -45,6 +47,7 @@ impl Default for Usage {
             variables: BTreeSet::new(),
             libraries: BTreeSet::new(),
             programs: BTreeSet::new(),
+            noted: HashMap::new(),
             has_runs: false,
             is_incomplete: false,
         }
@@ -68,8 +71,11 @@ impl Usage {
         for used in &records.used {
             match &used.record {
                 Use::Marks { bias, bits } => marks.entry((used.process, *bias)).or_default().push(bits.as_deref()),
-                Use::File(how, path) => {
-                    if let Some(path) = real(path) {
+                Use::File(how, path) if self.noted.get(path).is_some_and(|known| known >= how) => {}
+                Use::File(how, given) => {
+                    if let Some(path) = real(given) {
+                        let is_given = path.as_os_str().as_bytes() == given;
+                        self.noted.extend(is_given.then(|| (given.clone(), *how)));
                         let known = self.files.entry(path).or_insert(*how);
                         *known = (*how).max(*known);
                     }
