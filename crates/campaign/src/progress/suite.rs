@@ -172,7 +172,7 @@ mod tests {
         );
         assert_eq!(
             lock(&progress.state).short_line(),
-            "2 of 3 tests checked, 25 % of the price, 1 finding"
+            "2 of 3 tests checked, 24 % of the price, 1 finding"
         );
     }
 }

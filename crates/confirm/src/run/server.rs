@@ -234,8 +234,7 @@ impl Server {
     /// Starts the process of a worker, with the strings of this command.
     pub(crate) fn start_worker(&self, worker: &mut Worker, directory: &RunDirectory, command: &[u8]) -> io::Result<()> {
         self.link().ask(directory, Path::new(""), command)?;
-        worker.adopt(self.link().status()?);
-        Ok(())
+        worker.adopt(self.link().status()?)
     }
 
     /// Starts a run whose plan makes it a checkpoint, and waits until it connects to `listener`. Returns false if the run

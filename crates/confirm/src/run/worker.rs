@@ -5,7 +5,9 @@ use crate::run::StopReason;
 use crate::run::server::{LONGEST_WAIT, are_readable};
 use deadheat_wire::worker::{COMMAND_AT, MAILBOX_FILE, Mailbox, PLAN_AT, TOOLS_TURN, WORKERS_TURN, request};
 use memmap2::{MmapOptions, MmapRaw};
-use rustix::process::{Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, pidfd_open, pidfd_send_signal, waitid};
+use rustix::process::{
+    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, kill_process, pidfd_open, pidfd_send_signal, waitid,
+};
 use rustix::thread::futex;
 use std::fs::File;
 use std::io;
@@ -62,8 +64,14 @@ impl Worker {
     }
 
     /// Takes the process that a server has started for it.
-    pub(crate) fn adopt(&mut self, pid: i32) {
-        self.process = Pid::from_raw(pid.max(0)).and_then(|pid| pidfd_open(pid, PidfdFlags::empty()).ok());
+    pub(crate) fn adopt(&mut self, pid: i32) -> io::Result<()> {
+        let pid = Pid::from_raw(pid.max(0)).ok_or(io::ErrorKind::OutOfMemory)?;
+        let process = pidfd_open(pid, PidfdFlags::empty()).inspect_err(|_| {
+            let _ = kill_process(pid, Signal::KILL);
+            let _ = waitid(WaitId::Pid(pid), WaitIdOptions::EXITED);
+        });
+        self.process = Some(process?);
+        Ok(())
     }
 
     fn mailbox(&self) -> &Mailbox {

@@ -13,6 +13,7 @@ pub use restoring::Memory;
 use super::control::{OWN, PAGE, abandon};
 use super::pages::Pages;
 use super::ranges::{CAPACITY, Piece, Ranges};
+use crate::base::fixed_addresses::{RELOADED, STACK_END};
 use crate::base::sys::sys;
 use core::ops::Range;
 use libc::{
@@ -33,7 +34,7 @@ enum Kind {
     /// The worker began with it.
     OriginalAnonymous,
     OriginalFile,
-    /// The same, but it is not restored: it is shared, or the layer's own.
+    /// The same, but it is not restored: it is shared, unused, or the layer's own.
     Kept,
 }
 
@@ -113,6 +114,8 @@ impl AddressSpace {
         crate::base::maps::each(|mapping| {
             let kind = match () {
                 () if mapping.is_shared || OWN.contains(&mapping.range.start) => Kind::Kept,
+                // The kernel still writes to the first copy of a program that has loaded itself again, which never reads it.
+                () if RELOADED.get() && mapping.range.start >= STACK_END => Kind::Kept,
                 () if mapping.name.starts_with(b"/") => Kind::OriginalFile,
                 () => Kind::OriginalAnonymous,
             };
