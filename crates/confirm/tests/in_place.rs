@@ -4,11 +4,12 @@
 
 use crate::cheap_runs::{detect, directed, observable, random};
 use deadheat_confirm::stage::in_place;
-use deadheat_confirm::{End, Program, Run, Stage, StageOptions};
+use deadheat_confirm::{End, Host, Program, Run, Stage, StageOptions};
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 /// `START` precedes the first thread. `ONE` and `OTHER` run beside each other, with scheduling points around them, and `END` follows.
 const FRAME: &str = r#"
@@ -91,9 +92,17 @@ impl Built {
     }
 
     fn pair(&self, argument: &str) -> Pair {
+        self.pair_of(argument, None)
+    }
+
+    fn pair_of(&self, argument: &str, host: Option<Arc<Host>>) -> Pair {
         let mut program = Program::find(self.0.join("program").as_os_str(), vec![argument.into()]).unwrap();
         (program.directory, program.stdin) = (self.0.clone(), b"xyz".to_vec());
-        let [fresh, placed] = [(); 2].map(|()| Stage::new(program.clone(), StageOptions::default()).unwrap());
+        let options = [None, host].map(|host| StageOptions {
+            host,
+            ..StageOptions::default()
+        });
+        let [fresh, placed] = options.map(|options| Stage::new(program.clone(), options).unwrap());
         placed.serve(
             &fresh
                 .executor()
@@ -398,6 +407,76 @@ fn every_kind_of_plan_begins_after_one_start_up() {
     }
     assert!(meetings > 0);
     pair.assert_in_place(24);
+}
+
+/// A program with this constructor, which prints its argument and what the constructor has left in `p`.
+fn with_constructor(name: &str, constructor: &str, end: &str) -> Built {
+    let constructor = format!("__attribute__((constructor)) void early(int c, char **v) {{ {constructor}; }}\n");
+    let source = FRAME.replace("int main(void)", &format!("{constructor}int main(int c, char **v)"));
+    let parts = [
+        ("START", "puts(v[1])"),
+        ("ONE", "if (p) puts(p)"),
+        ("OTHER", ""),
+        ("END", end),
+    ];
+    let source = parts.iter().fold(source, |source, (from, to)| source.replace(from, to));
+    Built::new(&format!("{name}.c"), &source, &["cc"])
+}
+
+const ARGUMENTS: [&str; 4] = ["data", "a much longer argument", "", "data"];
+
+#[test]
+fn tests_get_their_own_arguments_whatever_their_constructors_do() {
+    let constructors = [
+        ("nothing", ""),
+        ("reads", "p = strdup(v[1])"),
+        ("keeps", "p = v[1]"),
+        ("passes", "p = v[1]; if (access(p, R_OK)) p = 0; else p = \"found\""),
+        (
+            "listed",
+            "fd = open(\"/proc/self/cmdline\", O_RDONLY); n = read(fd, name, 999); close(fd)",
+        ),
+        (
+            "variables",
+            "extern char **environ; p = environ[0]; setenv(\"A\", \"b\", 1)",
+        ),
+        (
+            "thread",
+            "pthread_t t; pthread_create(&t, 0, other, 0); pthread_join(t, 0)",
+        ),
+    ];
+    for (name, constructor) in constructors {
+        let (built, host) = (
+            with_constructor(name, constructor, "q = v[1]"),
+            Arc::new(Host::default()),
+        );
+        for argument in ARGUMENTS {
+            let pair = built.pair_of(argument, Some(host.clone()));
+            assert_eq!(pair.ends(4), [PASSES], "{name}");
+            pair.assert_in_place(4);
+        }
+    }
+}
+
+#[test]
+fn the_tests_of_an_executable_share_their_constructors() {
+    let draws = r#"long r = SYS_getrandom; asm volatile("syscall" : "+a"(r) : "D"(name), "S"(8), "d"(0) : "rcx", "r11", "memory")"#;
+    let built = with_constructor("shared", draws, r#"fprintf(stderr, "%lx", *(long *)name)"#);
+    let host = Arc::new(Host::default());
+    let drawn = ARGUMENTS.map(|argument| {
+        let pair = built.pair_of(argument, Some(host.clone()));
+        let run = pair
+            .placed
+            .executor()
+            .run(&Plan::new(Mode::Schedule, random(1)))
+            .unwrap();
+        assert!(run.stdout.text().starts_with(&format!("{argument}\n ")));
+        run.stderr.text().to_string()
+    });
+    assert!(
+        drawn.iter().all(|number| *number == drawn[0]) || in_place::obstacle().is_some(),
+        "{drawn:?}"
+    );
 }
 
 #[test]

@@ -41,6 +41,12 @@ impl Counts {
         self.cost(false)
     }
 
+    /// The counts by which a run is charged that has passed this many of its steps on a fast path. Those take about an eighth of the time.
+    pub fn discounting(self, repeated_steps: u64) -> Counts {
+        let steps = self.steps - repeated_steps.min(self.steps) / 8 * 7;
+        Counts { steps, ..self }
+    }
+
     /// The cost of such a run.
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));

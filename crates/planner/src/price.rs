@@ -91,10 +91,9 @@ pub struct FirstRun {
 }
 
 impl FirstRun {
-    /// What it has cost. A skipped step takes about an eighth of the time of others, and too high a cost would buy too long a search.
+    /// What it has cost.
     pub fn cost(&self) -> Cost {
-        let steps = self.counts.steps - self.skipped.min(self.counts.steps) / 8 * 7;
-        Counts { steps, ..self.counts }.detection_cost()
+        self.counts.discounting(self.skipped).detection_cost()
     }
 
     /// The part of the price that no other test can take.

@@ -32,6 +32,9 @@ use control::{OWN, control};
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 
+/// The addresses to which hidden arguments point. Nothing is ever mapped there.
+pub const HIDDEN_ARGUMENTS: Range<u64> = 0x2fff_0000_0000..0x2fff_0010_0000;
+
 const STACK_SIZE: usize = 64 << 10;
 
 #[repr(C, align(64))]
@@ -53,6 +56,10 @@ pub struct Layer {
     pid: i32,
     /// What the kernel answers to a `clone3` without arguments.
     clone3_error: isize,
+    /// The run descends from one whose arguments were hidden, so it may hold pointers to those.
+    had_hidden_arguments: bool,
+    /// If the run is abandoned now, hidden arguments may be the cause.
+    lacks_arguments: bool,
     actions: signals::Actions,
     descriptors: descriptors::Descriptors,
     shortcuts: shortcuts::Shortcuts,
@@ -241,7 +248,24 @@ impl Driver {
 
     /// Takes a snapshot of the paused run, if that is possible.
     pub fn save(&mut self, key: u64) {
-        self.layer().save(key);
+        self.layer().save(key, false);
+    }
+
+    /// The same for a run that is about to get its arguments.
+    pub fn save_shared(&mut self, key: u64) {
+        self.layer().save(key, true);
+        self.layer().lacks_arguments = false;
+    }
+
+    /// Says whether the arguments of the next run were hidden at some time, and whether they still are.
+    pub fn watch_arguments(&mut self, were_hidden: bool, are_hidden: bool) {
+        let layer = self.layer();
+        (layer.had_hidden_arguments, layer.lacks_arguments) = (were_hidden, are_hidden);
+    }
+
+    /// Whether the run may have been abandoned because its arguments were hidden.
+    pub fn may_need_arguments(&mut self) -> bool {
+        self.layer().lacks_arguments
     }
 
     /// Makes the file at this path, which ends in NUL, the standard input.

@@ -19,6 +19,9 @@
 use crate::plan::{Mode, Plan, Policy, Targets};
 use alloc::vec::Vec;
 
+/// The variable whose value rounds up the length of a run's arguments and environment.
+pub const PADDING_VARIABLE: &str = "DEADHEAT_PADDING";
+
 /// First bytes of the file that makes a program a server.
 pub const MAGIC: [u8; 8] = *b"DHSERVE\x01";
 /// The server is ready.
@@ -114,15 +117,10 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
     }
     let mut values = plan.values.clone();
     values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::SCENARIO);
-    // The tests of a pytest suite share their start-up, and get their own bounds when they begin.
-    let mut hang_yields = plan.hang_yields;
-    if crate::python::selected(&values).is_some() {
-        values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::PYTHON_TEST);
-        (extension.ending, hang_yields) = (Default::default(), Plan::new(Mode::Schedule, Policy::Fifo).hang_yields);
-    }
-    plan.symbolic.is_none().then(|| Plan {
+    let is_pytest = crate::python::selected(&values).is_some();
+    values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::PYTHON_TEST);
+    let start_up = plan.symbolic.is_none().then(|| Plan {
         values,
-        hang_yields,
         mode,
         extension,
         policy: Policy::Fifo,
@@ -130,5 +128,12 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
         record_schedule: false,
         places: false,
         ..plan.clone()
-    })
+    })?;
+    Some(if is_pytest { without_bounds(start_up) } else { start_up })
+}
+
+/// The plan that a start-up follows as long as tests share it. Each test gets its own bounds afterwards.
+pub fn without_bounds(mut plan: Plan) -> Plan {
+    (plan.extension.ending, plan.hang_yields) = (Default::default(), Plan::new(Mode::Schedule, Policy::Fifo).hang_yields);
+    plan
 }

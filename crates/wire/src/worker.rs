@@ -25,6 +25,8 @@ pub struct Mailbox {
     pub flags: AtomicU32,
     /// Runs with the same key have the same start-up, and may begin with a snapshot at its end. Key 0 begins at the start of the program.
     pub key: AtomicU64,
+    /// Runs with the same shared key differ only in their arguments until `main`, and may begin with a snapshot there. With 0 they do not.
+    pub shared_key: AtomicU64,
     /// The length of the command.
     pub command_len: AtomicU32,
     /// The length of the plan.
@@ -66,4 +68,6 @@ pub mod answer {
     pub const DIFFERS: u32 = 32;
     /// The system does not support runs in place.
     pub const UNSUPPORTED: u32 = 64;
+    /// The run was abandoned, perhaps because it has used its arguments before `main`. It may succeed without a shared key.
+    pub const NEEDS_ARGUMENTS: u32 = 128;
 }

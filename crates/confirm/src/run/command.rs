@@ -4,11 +4,12 @@
 //! of an executable have the same addresses and one server can take the command of each.
 
 use crate::run::program::Program;
+use deadheat_wire::server::PADDING_VARIABLE;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::os::unix::ffi::OsStrExt;
 
-const PADDING_VARIABLE: &str = "DEADHEAT_PADDING";
 /// The total length is a multiple of this.
 const UNIT: usize = 1024;
 /// The dynamic loader has acted on variables with these prefixes before a server stops.
@@ -63,6 +64,12 @@ pub(crate) fn strings(program: &Program, environment: &Environment) -> Option<Ve
     let bytes = parts(program, environment).collect::<Vec<_>>().concat();
     let count = 1 + program.shared_args().len() + environment.len();
     (bytes.iter().filter(|byte| **byte == 0).count() == count).then_some(bytes)
+}
+
+/// A digest of all that a program can see of its command before `main`, unless it reads its arguments.
+pub(crate) fn digest_without_arguments(program: &Program, environment: &Environment) -> u64 {
+    let variables = Vec::from_iter(environment.iter().filter(|(name, _)| name != PADDING_VARIABLE));
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((&program.name, variables, &program.stdin))
 }
 
 fn length(program: &Program, environment: &Environment) -> usize {

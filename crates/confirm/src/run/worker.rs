@@ -29,6 +29,15 @@ pub(crate) struct Worker {
     pub makes_one_run: bool,
     /// The number of the stage whose command it has.
     pub stage: u64,
+    /// The digest of that command without its arguments.
+    pub digest: u64,
+}
+
+/// The snapshots with which a run may begin, as the [`Mailbox`] describes them.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Keys {
+    pub own: u64,
+    pub shared: u64,
 }
 
 /// How a request has ended.
@@ -57,6 +66,7 @@ impl Worker {
             news: 0,
             makes_one_run,
             stage: 0,
+            digest: 0,
         };
         let flags = if makes_one_run { request::ONE_RUN } else { 0 };
         worker.mailbox().flags.store(flags, Relaxed);
@@ -96,12 +106,13 @@ impl Worker {
     }
 
     /// Asks for a run. The plan must fit into the file.
-    pub(crate) fn ask(&mut self, plan: &[u8], key: u64, checks: bool) -> io::Result<()> {
+    pub(crate) fn ask(&mut self, plan: &[u8], keys: Keys, checks: bool) -> io::Result<()> {
         self.file.write_all_at(plan, PLAN_AT as u64)?;
         let news = std::mem::take(&mut self.news);
         let mailbox = self.mailbox();
         mailbox.plan_len.store(plan.len() as u32, Relaxed);
-        mailbox.key.store(key, Relaxed);
+        mailbox.key.store(keys.own, Relaxed);
+        mailbox.shared_key.store(keys.shared, Relaxed);
         mailbox
             .flags
             .store(news | if checks { request::CHECK } else { 0 }, Relaxed);

@@ -273,7 +273,7 @@ impl Stage {
         match checkpoint
             .worker
             .as_mut()
-            .map(|worker| (self.ask_worker(worker, plan, 0), worker))
+            .map(|worker| (self.ask_worker(worker, plan, Default::default()), worker))
         {
             Some((Ok(()), worker)) => self.await_worker(worker, place, plan),
             _ => Ok(self.failed_attempt()),

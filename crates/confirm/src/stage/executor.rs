@@ -95,7 +95,7 @@ impl<'a> Executor<'a> {
             Err(RunError::Cut(records)) => records,
             Err(_) => return run,
         };
-        self.charge(RUN_OVERHEAD + records.counts().cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100);
+        self.charge(RUN_OVERHEAD + records.cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100);
         run
     }
 

@@ -32,6 +32,8 @@ pub struct Host {
     probes: Mutex<BTreeMap<Wanted, Result<Isolation, String>>>,
     /// Executables that did not start as servers.
     pub(super) unserved: Executables,
+    /// Executables that may use their arguments before `main`.
+    pub(super) unshared: Executables,
     pub(super) in_place: super::in_place::state::Tally,
 }
 

@@ -12,7 +12,7 @@ use super::{Begin, End, Run, RunError, Stage, StopReason};
 use crate::run::output::Growing;
 use crate::run::prepared::Prepared;
 use crate::run::server::{READY, Server};
-use crate::run::worker::{Reply, Worker};
+use crate::run::worker::{Keys, Reply, Worker};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::worker::{PLAN_AT, answer};
 use state::{Attempt, CANNOT_RESTORE, IS_UNSUPPORTED, SETTING, Setting};
@@ -94,8 +94,8 @@ impl Stage {
         }
     }
 
-    /// Asks a worker for a run that begins with the snapshot of this key.
-    pub(super) fn ask_worker(&self, worker: &mut Worker, plan: &Plan, key: u64) -> io::Result<()> {
+    /// Asks a worker for a run that begins with a snapshot of these keys.
+    pub(super) fn ask_worker(&self, worker: &mut Worker, plan: &Plan, keys: Keys) -> io::Result<()> {
         let encoded = match unusual_stack() {
             None => plan.encode(),
             stack_limit => Plan {
@@ -107,7 +107,7 @@ impl Stage {
         if (PLAN_AT + encoded.len()) as u64 > self.scratch.record_size {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
-        worker.ask(&encoded, key, *SETTING == Setting::Check)
+        worker.ask(&encoded, keys, *SETTING == Setting::Check)
     }
 
     /// A request has not reached a worker.
@@ -148,9 +148,8 @@ impl Stage {
         if attempt.has(answer::DIFFERS) {
             return Err(RunError::InPlace(format!("its memory at {result:#x}")));
         }
-        so_far
-            .abandoned
-            .fetch_add(attempt.has(answer::ABANDONED).into(), Relaxed);
+        let is_lost = attempt.has(answer::ABANDONED) && !attempt.has(answer::NEEDS_ARGUMENTS);
+        so_far.abandoned.fetch_add(is_lost.into(), Relaxed);
         if !attempt.has(answer::ABANDONED | answer::NO_START_UP) {
             let end = End::of(ExitStatus::from_raw(result as i32), stopped);
             attempt.run = Some(self.conclude(place, Some(plan), end, elapsed, outputs)?);

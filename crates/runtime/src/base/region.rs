@@ -41,6 +41,11 @@ static REGION: Region = Region {
     free: UnsafeCell::new([0; CLASSES]),
 };
 
+/// The addresses from which no block was taken yet.
+pub fn unused() -> core::ops::Range<u64> {
+    REGION.next.load(Relaxed) as u64..REGION.end.load(Relaxed) as u64
+}
+
 /// Maps anonymous, unreserved memory; 0 if the kernel refuses.
 fn map(address: usize, len: usize, flags: i32) -> usize {
     let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
@@ -168,12 +173,16 @@ impl Region {
             self.open();
         }
         let size = 1usize << class;
-        let at = (self.next.load(Relaxed) + size - 1) & !(size - 1);
-        if at + size > self.end.load(Relaxed) {
+        let (next, end) = (self.next.load(Relaxed), self.end.load(Relaxed));
+        // Large blocks come from the end, so that the small ones leave no large gaps.
+        let at = if class >= LARGE { end.saturating_sub(size) } else { next + size - 1 } & !(size - 1);
+        if at < next || at + size > end {
             return 0;
         }
-        self.next.store(at + size, Relaxed);
-        if class >= LARGE {
+        if class < LARGE {
+            self.next.store(at + size, Relaxed);
+        } else {
+            self.end.store(at, Relaxed);
             // The largest blocks are reserved for tables that must not move, and most runs use only their first bytes.
             let small = if class >= RESERVED { 1 << LARGE } else { 0 };
             // SAFETY: our own mapping. Failure does not matter.

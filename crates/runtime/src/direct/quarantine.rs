@@ -24,7 +24,7 @@ use crate::direct::freed_accesses;
 use crate::memory;
 use crate::memory::{heap, stack, stacks, starts};
 use crate::sched::state;
-use crate::thread::Thread;
+use crate::thread::{Thread, table};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -426,7 +426,9 @@ pub fn faulted(address: u64, thread: ThreadId, stack: &[u64]) {
 /// The number of the stack on which the running thread frees a block.
 pub fn stack_of(at: Frame) -> u32 {
     if on() {
-        stacks::number(at, false, stack::bounds(at.stack)).min(heap::NO_STACK)
+        // The last thread may destroy thousands of tests on its way out, each from another function.
+        let depth = if state::scheduler().is_exiting.get() && table::live() == 1 { 1 } else { stacks::DEPTH };
+        stacks::number_of_depth(at, false, stack::bounds(at.stack), depth).0.min(heap::NO_STACK)
     } else {
         heap::NO_STACK
     }

@@ -49,9 +49,20 @@ impl Layer {
             };
             let result = result.or_else(|| self.about_descriptors(number, arguments));
             let result = result.or_else(|| self.about_paths(number, arguments));
-            result
-                .or_else(|| self.about_process(number, arguments))
-                .unwrap_or_else(|| abandon())
+            let result = result.or_else(|| self.about_process(number, arguments));
+            // The runtime probes addresses with that call.
+            if result == Some(-(EFAULT as isize)) && number != SYS_process_vm_readv {
+                self.suspect_arguments();
+            }
+            result.unwrap_or_else(|| abandon())
+        }
+    }
+
+    /// Abandons the run if it may have used a pointer to a hidden argument.
+    pub(super) fn suspect_arguments(&mut self) {
+        if self.had_hidden_arguments {
+            self.lacks_arguments = true;
+            abandon();
         }
     }
 

@@ -126,7 +126,7 @@ impl Descriptors {
     }
 
     /// Copies the state of the standard files, if the run has no other and has changed nothing outside.
-    pub fn save<const N: u64>(&mut self, pool: &mut Pool<N>) -> Option<Files> {
+    pub fn save(&mut self, pool: &mut Pool) -> Option<Files> {
         if self.has_reached_outside || self.are_replaced || self.is_event_used || !self.created.is_empty() {
             return None;
         }

@@ -168,6 +168,12 @@ pub struct Trap<'a> {
 }
 
 extern "C" fn signalled(signal: c_int, info: &mut siginfo_t, context: &mut ucontext_t) {
+    // SAFETY: every signal has room for an address. The caller of the layer does not go on.
+    unsafe {
+        if signal == libc::SIGSEGV && super::HIDDEN_ARGUMENTS.contains(&(info.si_addr() as u64)) {
+            layer().suspect_arguments();
+        }
+    }
     // A fault inside the layer comes from a bad pointer in a call, which only the kernel can refuse properly.
     if !IS_EMULATED.swap(false, Relaxed) {
         abandon();

@@ -70,7 +70,7 @@ pub struct Pages {
     pub is_current: bool,
     /// A written page did not fit into the list.
     pub has_overflowed: bool,
-    pool: Pool<0>,
+    pool: Pool,
     /// The code whose original pages are fetched from the server once they are written.
     code: Ranges<()>,
     /// The written pages with their original contents, ascending.
@@ -86,7 +86,7 @@ pub fn addresses(range: Range<u64>) -> impl Iterator<Item = u64> {
 impl Pages {
     /// Returns whether written pages can be found on this system.
     pub fn start(&mut self, server: i32) -> bool {
-        (self.tables, self.server) = (PageTables::open(), server);
+        (self.tables, self.server, self.pool) = (PageTables::open(), server, Pool::new(0));
         // SAFETY: no pointers. A huge page could replace small ones without a fault.
         let has_small_pages = unsafe { sys!(libc::SYS_prctl, libc::PR_SET_THP_DISABLE, 1i32) } == 0;
         has_small_pages && self.tables.show(&raw const self.tables as u64) && faults() > 0

@@ -126,6 +126,7 @@ impl Layer {
             Some(b"maps") if self.fibers.has_created() => self.space.remove_leftovers(),
             Some(b"maps") => {}
             Some([b'f', b'd', b'/', b'0'..=b'2']) => _ = self.descriptors.changes(0),
+            Some(b"cmdline" | b"environ") if self.lacks_arguments => abandon(),
             Some(name) if ALIKE.contains(&name) || name.starts_with(b"fd/") || name.starts_with(b"fdinfo/") => {}
             None if !matches!(path, b"self" | b"thread-self" | [b'0'..=b'9', ..]) => {}
             _ => abandon(),

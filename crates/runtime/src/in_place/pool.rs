@@ -3,16 +3,24 @@
 use super::control::{OWN, PAGE};
 use crate::base::sys::sys;
 
-const SIZE: u64 = 4 << 30;
+const SIZE: u64 = 3 << 30;
 
-/// One of the pools at the end of the layer's own addresses. It is empty if it is all zeroes.
-pub struct Pool<const NUMBER: u64> {
+/// One of the four pools at the end of the layer's own addresses.
+pub struct Pool {
+    start: u64,
     used: u64,
     sealed: u64,
 }
 
-impl<const NUMBER: u64> Pool<NUMBER> {
-    const START: u64 = OWN.end - (NUMBER + 1) * SIZE;
+impl Pool {
+    /// The pool with this number, which is empty.
+    pub fn new(number: u64) -> Pool {
+        Pool {
+            start: OWN.end - (number + 1) * SIZE,
+            used: 0,
+            sealed: 0,
+        }
+    }
 
     /// The bytes that it holds.
     pub fn size(&self) -> u64 {
@@ -26,7 +34,7 @@ impl<const NUMBER: u64> Pool<NUMBER> {
         if self.used > SIZE {
             super::control::abandon();
         }
-        (Self::START + at) as *mut T
+        (self.start + at) as *mut T
     }
 
     /// A copy, which lives until the pool is cleared.
@@ -44,14 +52,7 @@ impl<const NUMBER: u64> Pool<NUMBER> {
         self.used = self.used.next_multiple_of(PAGE);
         let from = core::mem::replace(&mut self.sealed, self.used);
         // SAFETY: the pool's own pages.
-        unsafe {
-            sys!(
-                libc::SYS_mprotect,
-                Self::START + from,
-                self.used - from,
-                libc::PROT_READ
-            )
-        };
+        unsafe { sys!(libc::SYS_mprotect, self.start + from, self.used - from, libc::PROT_READ) };
     }
 
     /// Forgets all copies.
@@ -63,7 +64,7 @@ impl<const NUMBER: u64> Pool<NUMBER> {
         unsafe {
             sys!(
                 libc::SYS_mprotect,
-                Self::START,
+                self.start,
                 self.sealed,
                 libc::PROT_READ | libc::PROT_WRITE
             )

@@ -1,4 +1,4 @@
-//! The states with which runs in place can begin: the worker's first, and those at the end of recent start-ups.
+//! The states with which runs in place can begin: the worker's first, those before `main`, which commands share, and those at the end of recent start-ups.
 
 use super::Layer;
 use super::descriptors::Files;
@@ -10,13 +10,15 @@ use crate::base::report;
 use arrayvec::ArrayVec;
 use core::arch::asm;
 
-/// All snapshots of start-ups are dropped when there are this many, or when they hold this many bytes.
-const MAX_SNAPSHOTS: usize = 64;
-const MAX_BYTES: u64 = 64 << 20;
+/// All snapshots of one sort are dropped when there are this many, or when they hold this many bytes.
+const MAX_SNAPSHOTS: usize = 32;
+const MAX_BYTES: u64 = 128 << 20;
 
 #[derive(Clone, Copy)]
 struct Snapshot {
     key: u64,
+    /// It outlives the snapshots of start-ups, which use its pages.
+    is_shared: bool,
     memory: Memory,
     main: Fiber,
     gs_base: u64,
@@ -28,18 +30,38 @@ struct Snapshot {
 
 #[repr(C)]
 pub struct Snapshots {
-    /// The index of the one that was restored last.
+    /// The index of the one that was restored or taken last.
     restored: usize,
-    first_pool: Pool<1>,
-    pool: Pool<2>,
+    first_pool: Pool,
+    shared_pool: Pool,
+    pool: Pool,
     /// The first one is never dropped.
-    all: ArrayVec<Snapshot, MAX_SNAPSHOTS>,
+    all: ArrayVec<Snapshot, { 2 * MAX_SNAPSHOTS }>,
 }
 
 impl Snapshots {
     /// The index of the snapshot with this key, or of the first one.
     pub fn index(&self, key: u64) -> usize {
         self.all.iter().position(|snapshot| snapshot.key == key).unwrap_or(0)
+    }
+
+    /// Drops snapshots if no further one of this sort fits. The run descends from the first one, or from a shared one that stays.
+    fn make_room(&mut self, is_shared: bool) {
+        let count = self.all.iter().filter(|one| one.is_shared == is_shared).count();
+        let bytes = if is_shared { &self.shared_pool } else { &self.pool }.size();
+        if count < MAX_SNAPSHOTS && bytes <= MAX_BYTES {
+            return;
+        }
+        let parent = self.all[self.restored].key;
+        self.all.retain(|one| one.key == 0 || one.is_shared && !is_shared);
+        self.restored = self.index(parent);
+        // SAFETY: the snapshots that used them are gone.
+        unsafe {
+            self.pool.clear();
+            if is_shared {
+                self.shared_pool.clear();
+            }
+        }
     }
 }
 
@@ -50,6 +72,7 @@ impl Layer {
         unsafe { asm!("rdgsbase {}", out(reg) gs_base, options(nomem, nostack, preserves_flags)) };
         Snapshot {
             key,
+            is_shared: true,
             memory,
             main: *self.fibers.main(),
             gs_base,
@@ -60,6 +83,8 @@ impl Layer {
     }
 
     pub(super) fn save_original(&mut self) {
+        let snapshots = &mut self.snapshots;
+        (snapshots.first_pool, snapshots.shared_pool, snapshots.pool) = (Pool::new(1), Pool::new(2), Pool::new(3));
         let on_stack = self.fibers.main().registers.stack_pointer();
         let memory = self.space.save_original(on_stack, &mut self.snapshots.first_pool);
         self.snapshots.first_pool.seal();
@@ -68,19 +93,23 @@ impl Layer {
     }
 
     /// Takes a snapshot, unless the run has state that only the kernel holds.
-    pub(super) fn save(&mut self, key: u64) {
-        let Snapshots { pool, all, .. } = &mut self.snapshots;
-        if all.is_full() || pool.size() > MAX_BYTES {
-            all.truncate(1);
-            // SAFETY: the snapshots that used it are gone.
-            unsafe { pool.clear() };
-        }
+    pub(super) fn save(&mut self, key: u64, is_shared: bool) {
+        self.snapshots.make_room(is_shared);
+        let Snapshots {
+            shared_pool,
+            pool,
+            all,
+            restored,
+            ..
+        } = &mut self.snapshots;
+        let (pool, parent) = (if is_shared { shared_pool } else { pool }, &all[*restored].memory);
         let files = self.descriptors.save(pool).filter(|_| !self.fibers.has_created());
-        if let Some((files, memory)) = files.and_then(|files| Some((files, self.space.save(pool)?))) {
+        if let Some((files, memory)) = files.and_then(|files| Some((files, self.space.save(pool, parent)?))) {
             let records = pool.keep(report::contents());
             pool.seal();
             let snapshot = self.snapshot(key, memory, files, records);
-            self.snapshots.all.push(snapshot);
+            self.snapshots.restored = self.snapshots.all.len();
+            self.snapshots.all.push(Snapshot { is_shared, ..snapshot });
         }
     }
 

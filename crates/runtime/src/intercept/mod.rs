@@ -56,7 +56,7 @@ pub mod mutex_entry;
 pub mod imports;
 pub mod library_calls;
 pub mod new_delete;
-mod openmp;
+pub mod openmp;
 pub mod poll;
 mod python;
 pub mod read_write;

@@ -11,7 +11,7 @@ use deadheat_wire::record::Stack;
 use hashbrown::HashMap;
 
 /// Frames kept of an interned stack.
-const DEPTH: usize = 24;
+pub const DEPTH: usize = 24;
 
 /// Slots of the cache of walks, at first and after as many misses.
 const WALKS: usize = 1024;
@@ -110,8 +110,9 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
     number_of_depth(at, exact, bounds, DEPTH).0
 }
 
+/// The same for its innermost `depth` frames, and at most how often they were asked for before.
 #[inline(always)]
-fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> (u32, u32) {
+pub fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> (u32, u32) {
     let hash = hash(at, depth);
     for walk in STACKS.borrow_mut().ways(hash).iter_mut().flatten() {
         if walk.depth == depth && walk.holds(at, exact, bounds) {

@@ -29,7 +29,7 @@ use deadheat_wire::plan;
 use deadheat_wire::plan::{Plan, PlanError};
 #[cfg(not(test))]
 use deadheat_wire::record::{Notice, Record};
-use deadheat_wire::server::start_up_plan;
+use deadheat_wire::server::{start_up_plan, without_bounds};
 use libc::{c_char, c_int};
 
 #[unsafe(link_section = ".preinit_array")]
@@ -60,6 +60,8 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
             path = variable(environment, plan::PLAN_VARIABLE).unwrap_or(b"\0");
         }
     }
+    // SAFETY: as above.
+    unsafe { super::arguments::arrange(arguments, environment, worker::shares_start()) };
     let plan = read_plan(path);
     // SAFETY: as above.
     let record = unsafe { variable(environment, plan::RECORD_VARIABLE) };
@@ -116,6 +118,7 @@ fn read_plan(path: &[u8]) -> Plan {
         crate::process::serve::checkpoint::prepare(path);
     }
     match Plan::decode(served.unwrap_or(&bytes)) {
+        Ok(plan) if super::arguments::are_hidden() => start_up_plan(&plan).map_or(plan, without_bounds),
         Ok(plan) => worker::awaits_snapshot().then(|| start_up_plan(&plan)).flatten().unwrap_or(plan),
         Err(PlanError::Version(tools)) => refuse(&format!(
             "the program was built by another version of deadheat (layout {}, the tool's is {tools}): build it again",

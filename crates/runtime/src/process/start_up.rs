@@ -10,16 +10,28 @@
 use crate::base::settings;
 use crate::detect::observe;
 use crate::direct::targets;
-use crate::process::serve::checkpoint;
+use crate::process::serve::{checkpoint, worker};
+use crate::process::start;
 use crate::sched::{policy, state, token};
 use crate::site;
 use crate::thread::{Thread, table};
 use deadheat_model::ThreadId;
 
+/// The constructors have run, or the start-up ends among them. The tests of an executable can share everything up to here.
+pub fn before_main() {
+    if worker::take_shared_snapshot() {
+        start::replace_plan(b"");
+        settings::plan()
+            .iter()
+            .for_each(|plan| token::bound(plan.hang_yields, plan.extension.ending));
+    }
+}
+
 /// The running thread is about to create a thread.
 #[inline]
 pub fn before_thread(t: &Thread) {
     if settings::in_start_up() {
+        before_main();
         checkpoint::serve(t);
         if crate::base::python::is_on() {
             token::restart(t);
@@ -35,12 +47,14 @@ pub fn before_thread(t: &Thread) {
 /// A generated test is about to read its request, in which the runs of a checkpoint differ.
 pub fn before_request(t: &Thread) {
     if settings::in_start_up() {
+        before_main();
         checkpoint::serve(t);
     }
 }
 
 /// Ends the start-up, if it is still running: the whole plan applies from here on.
 pub fn end() {
+    before_main();
     let Some(plan) = settings::plan().filter(|_| settings::leave_start_up()) else {
         return;
     };

@@ -73,6 +73,8 @@ pub struct Scheduler {
     pub(super) next_snapshot: Cell<u64>,
     /// The cost at which the run ends; 0 if there is none.
     pub(super) max_cost: Cell<u64>,
+    /// `main` has returned, or `exit` was called.
+    pub is_exiting: Cell<bool>,
     /// The step at which the nearest deadline is next made to expire.
     pub(super) next_hurry: Cell<u64>,
     /// The next step at which the end or a snapshot may be due.
@@ -134,6 +136,7 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     next_snapshot: Cell::new(FIRST_SNAPSHOT),
     iterations: Cell::new(0),
     max_cost: Cell::new(0),
+    is_exiting: Cell::new(false),
     next_hurry: Cell::new(u64::MAX),
     next_look: Cell::new(FIRST_SNAPSHOT),
 });

@@ -160,6 +160,7 @@ fn decide(t: &Thread, next: Operation) -> bool {
 pub fn leave_process() {
     let Some(t) = me() else { return };
     let s = scheduler();
+    s.is_exiting.set(true);
     if t.keep.get() > 0 || table::live() == 1 {
         return;
     }

@@ -8,13 +8,12 @@ use crate::base::held::Held;
 use crate::base::settings;
 use crate::site::patch;
 use crate::site::selection::synchronises_with;
-use crate::site::{Module, Site, executable_tables, handler, layout_version};
+use crate::site::{Module, executable_tables, handler, layout_version};
 use alloc::string::String;
-use alloc::vec::Vec;
 use deadheat_wire::server::Patches;
 
 /// What was patched, the sites that have stubs, and the index of the rows.
-static PATCHED: Held<Option<(Patches, Vec<*mut Site>, Rows)>> = Held::new(None);
+static PATCHED: Held<Option<(Patches, patch::Stubs, Rows)>> = Held::new(None);
 
 /// Patches the executable. Returns false if some of it failed, which only a run can report.
 pub fn patch(patches: Patches) -> bool {
@@ -27,14 +26,14 @@ pub fn patch(patches: Patches) -> bool {
         let is_on = |kind| synchronises_with(kind, || follows_unseen, || is_weak);
         patch::sites(&module, |_, kind| is_on(kind).then_some(false))
     };
-    let outcome = match patches {
+    let mut outcome = match patches {
         Patches::None => return true,
         Patches::DetectingBodies => patch::variants(&module, |_| true),
         Patches::Synchronisation => sites(false, false),
         Patches::WithUnseenCode => sites(true, false),
         Patches::WithStaleReads => sites(true, true),
     };
-    *PATCHED.borrow_mut() = Some((patches, outcome.stubs, Rows::of(&module)));
+    *PATCHED.borrow_mut() = Some((patches, outcome.take_stubs(), Rows::of(&module)));
     outcome.skipped == 0
 }
 

@@ -115,7 +115,7 @@ pub struct Module {
     /// Made when it is first needed, unless a server has made it.
     rows: Option<rows::Rows>,
     /// The sites that have stubs, in a run that confirms.
-    stubs: Vec<*mut Site>,
+    stubs: patch::Stubs,
     /// Whether its sites are calls ([`crate::site::call_sites`]).
     calls: bool,
     /// Whether its sites of the kind `MachineAccess` are on.
@@ -216,7 +216,7 @@ impl Module {
             own,
             attached: false,
             rows: None,
-            stubs: Vec::new(),
+            stubs: patch::Stubs::new(),
             calls,
             has_machine_accesses: false,
             handler: 0,

@@ -90,6 +90,16 @@ pub fn variants(module: &Module, wanted: impl Fn(u64) -> bool) -> Outcome {
     outcome
 }
 
+/// Sites that have stubs, each after its index.
+pub type Stubs = alloc::collections::BTreeSet<(u32, *mut Site)>;
+
+impl Outcome {
+    pub fn take_stubs(&mut self) -> Stubs {
+        // SAFETY: leaked rows.
+        self.stubs.drain(..).map(|site| (unsafe { (*site).id.index }, site)).collect()
+    }
+}
+
 /// Makes stubs and writes jumps to them for the sites of the module that `wanted` chooses
 /// (`Some(true)`: a target).
 pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) -> Outcome {

@@ -199,20 +199,17 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     }
     let is_considered = |index: u32| !only_listed || listed.binary_search(&index).is_ok();
     let mut on = Vec::new();
-    for site in &module.stubs {
-        // SAFETY: leaked rows; no stub is running.
-        let site = unsafe { &mut **site };
-        let is_listed = is_considered(site.id.index);
-        let target = is_listed && named.binary_search(&site.id.index).is_ok();
-        // After a fork, each write copies a page.
-        if site.target != target {
-            site.target = target;
-        }
-        if is_listed {
-            on.push(site.id.index);
+    for &index in &listed {
+        for site in module
+            .stubs
+            .range((index, core::ptr::null_mut())..)
+            .take_while(|(own, _)| *own == index)
+        {
+            // SAFETY: a leaked row; no stub is running.
+            unsafe { (*site.1).target = named.binary_search(&index).is_ok() };
+            on.push(index);
         }
     }
-    on.sort_unstable();
     let mut rows: Vec<u64> = match module.rows.as_ref().filter(|_| only_listed) {
         Some(rows) => listed.iter().flat_map(|index| rows.of_site(*index)).collect(),
         None => patch::rows_among(module, is_considered).collect(),
@@ -223,7 +220,7 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
         let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
         (wanted && on.binary_search(&index).is_err()).then_some(target)
     });
-    module.stubs.append(&mut outcome.stubs);
+    module.stubs.extend(outcome.take_stubs());
     outcome
 }
 

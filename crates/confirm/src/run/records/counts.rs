@@ -4,6 +4,11 @@ use super::Records;
 use deadheat_model::cost::Counts;
 
 impl Records {
+    /// What the run is charged.
+    pub fn cost(&self, detects: bool) -> deadheat_model::cost::Cost {
+        self.counts().discounting(self.repeated_steps).cost(detects)
+    }
+
     /// What all processes of a run did.
     pub fn counts(&self) -> Counts {
         let mut counts = Counts {

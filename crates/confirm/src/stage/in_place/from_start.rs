@@ -3,11 +3,11 @@
 use crate::run::pool::Kind;
 use crate::run::prepared::Prepared;
 use crate::run::server::Server;
-use crate::run::worker::Worker;
-use crate::run::{Run, RunError};
+use crate::run::worker::{Keys, Worker};
+use crate::run::{Run, RunError, command};
 use crate::stage::{Begin, Stage};
 use deadheat_wire::plan::{Mode, Plan, Policy};
-use deadheat_wire::server::start_up_plan;
+use deadheat_wire::server::{start_up_plan, without_bounds};
 use deadheat_wire::worker::answer;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
@@ -39,6 +39,10 @@ impl Stage {
         }
         server.worker = worker.filter(|_| !attempt.has(answer::SPENT));
         self.put_back(kind, server, attempt.has(answer::OUTSIDE), attempt.run.as_ref());
+        if attempt.has(answer::NEEDS_ARGUMENTS) {
+            self.host.unshared.add(&self.program.file);
+            return self.by_servers_worker(plan, begin);
+        }
         Ok(attempt.run)
     }
 
@@ -78,16 +82,26 @@ impl Stage {
                 self.number,
                 &[self.stdin.path().as_os_str().as_bytes(), b"\0", &strings].concat(),
             )?;
+            worker.digest = command::digest_without_arguments(&self.program, &place.environment);
         }
         place.modules = self.known_modules();
+        let header = self.header(Some(&place.modules));
         if let Some(record) = &place.record {
-            record.write_all_at(&self.header(Some(&place.modules)), 0)?;
+            record.write_all_at(&header, 0)?;
         }
-        let key = has_start_up.then(|| start_up_plan(plan)).flatten().map_or(0, |plan| {
-            let parts = (self.number, place.modules.len(), plan.encode());
-            BuildHasherDefault::<DefaultHasher>::new().hash_one(parts).max(1)
+        let keys = start_up_plan(plan).map(|start_up| {
+            // A run from scratch must watch its targets from the start.
+            let can_share =
+                (has_start_up || start_up.mode == plan.mode) && !self.host.unshared.contains(&self.program.file);
+            let hasher = BuildHasherDefault::<DefaultHasher>::new();
+            let own = start_up.encode();
+            let shared = hasher.hash_one((worker.digest, header, without_bounds(start_up).encode()));
+            Keys {
+                own: u64::from(has_start_up) * hasher.hash_one((shared, own, self.number)).max(1),
+                shared: u64::from(can_share) * shared.max(1),
+            }
         });
-        self.ask_worker(&mut worker, plan, key)?;
+        self.ask_worker(&mut worker, plan, keys.unwrap_or_default())?;
         Ok((worker, place))
     }
 }

@@ -1,6 +1,7 @@
 //! Saves the memory of a paused run, and restores it.
 
 use super::{ALL, AddressSpace, Area, Kind, Layout, WRITABLE, common, set};
+use crate::base::region;
 use crate::base::sys::sys;
 use crate::in_place::control::{PAGE, abandon};
 use crate::in_place::pages::{self, Contents, Page};
@@ -79,7 +80,7 @@ impl AddressSpace {
     }
 
     /// Keeps all writable memory. The main thread's stack holds this address, and grows without a call.
-    pub fn save_original<const N: u64>(&mut self, on_stack: u64, pool: &mut Pool<N>) -> Memory {
+    pub fn save_original(&mut self, on_stack: u64, pool: &mut Pool) -> Memory {
         let mut bytes = 0;
         for piece in self.wanted.pieces().iter().filter(|_| !self.is_spent) {
             if piece.value.kind != Kind::Kept && piece.value.protection & PROT_WRITE != 0 {
@@ -103,7 +104,7 @@ impl AddressSpace {
         let lowest = pieces[at].end.saturating_sub(limit[0]) / PAGE * PAGE;
         let below = pieces[..at].last().map_or(0, |piece| piece.end);
         set(&mut self.tracked, lowest.max(below)..pieces[at].start, Some(()));
-        self.save(pool).unwrap_or_else(|| abandon())
+        self.save(pool, &Memory::default()).unwrap_or_else(|| abandon())
     }
 
     fn refresh(&mut self) {
@@ -156,22 +157,26 @@ impl AddressSpace {
         }
     }
 
-    /// Copies what the paused run has changed, if that can be restored.
-    pub fn save<const N: u64>(&mut self, pool: &mut Pool<N>) -> Option<Memory> {
+    /// Copies what the paused run has changed, if that can be restored. Pages that are still those of its `parent` are not copied again.
+    pub fn save(&mut self, pool: &mut Pool, parent: &Memory) -> Option<Memory> {
         if self.is_spent || self.wanted.pieces().iter().any(|piece| piece.value.kind == Kind::File) {
             return None;
         }
         self.refresh();
         self.permit_reading();
+        let unused = region::unused();
         let (list, mut count) = (pool.room::<Page>(self.pages.written().len()), 0);
         for page in self.pages.written() {
             // SAFETY: a readable page, and room for all of them.
             unsafe {
-                if changed_lines(page.present(), page.contents, self.has_wide_vectors) != 0 {
-                    let contents = &pool.keep(core::slice::from_ref(page.present()))[0];
-                    list.add(count).write(Page { contents, ..*page });
-                    count += 1;
-                }
+                let is_like = |known: &Page| changed_lines(page.present(), known.contents, self.has_wide_vectors) == 0;
+                let contents = match pages::find(parent.pages, page.address).filter(is_like) {
+                    Some(same) => same.contents,
+                    None if unused.contains(&page.address) || is_like(page) => continue,
+                    None => &pool.keep(core::slice::from_ref(page.present()))[0],
+                };
+                list.add(count).write(Page { contents, ..*page });
+                count += 1;
             }
         }
         self.apply(ALL, false);
@@ -201,14 +206,20 @@ impl AddressSpace {
         }
         self.permit_reading();
         let (mut own, mut unchanged) = (memory.pages.iter().peekable(), 0);
+        // Other kinds of run may need far more of the runtime's memory than the last one did.
+        let unused = region::unused();
         for index in 0..self.pages.written().len() {
-            let page = self.pages.written()[index];
-            let page = own.next_if(|own| own.address == page.address).unwrap_or(&page);
+            let original = self.pages.written()[index];
+            let own = own.next_if(|own| own.address == original.address);
+            if own.is_none() && unused.contains(&original.address) {
+                continue;
+            }
+            let page = own.unwrap_or(&original);
             // SAFETY: a readable page, which is made writable. Lines that are equal stay clean in the cache.
             unsafe {
                 let mut lines = changed_lines(page.present(), page.contents, self.has_wide_vectors);
                 match lines {
-                    0 => unchanged += 1,
+                    0 => unchanged += usize::from(own.is_none()),
                     _ => self.permit(page.address, WRITABLE),
                 }
                 while lines != 0 {

@@ -27,7 +27,8 @@ pub struct Command {
     lists: *mut *const c_char,
     /// The first of the strings.
     start: *mut u8,
-    /// The bytes of the arguments.
+    /// The number of the arguments, and their bytes.
+    arguments: usize,
     arguments_len: usize,
     map: Option<MemoryMap>,
 }
@@ -42,6 +43,7 @@ impl Command {
             Command {
                 lists: arguments.cast_mut(),
                 start: (*arguments).cast_mut().cast(),
+                arguments: strings.clone().count(),
                 arguments_len: strings.map(|string| c_string(string).len() + 1).sum(),
                 map: memory_map(),
             }
@@ -54,34 +56,59 @@ impl Command {
     /// The new strings have the counts and the total length of the old ones.
     pub unsafe fn replace(&mut self, len: usize, fill: impl FnOnce(&mut [u8]) -> bool) -> bool {
         // SAFETY: the caller's promise. Nothing else refers to the strings yet.
-        let strings = unsafe { core::slice::from_raw_parts_mut(self.start, len) };
-        if !fill(strings) {
-            return false;
+        unsafe {
+            let strings = core::slice::from_raw_parts_mut(self.start, len);
+            fill(strings) && {
+                self.list(strings);
+                self.tell_kernel(strings)
+            }
         }
-        let area = strings.as_ptr_range();
-        let (mut entry, mut arguments_len) = (self.lists, 0);
+    }
+
+    /// The same for strings that the kernel has been told of.
+    ///
+    /// # Safety
+    /// As for [`Command::replace`].
+    pub unsafe fn place(&mut self, strings: &[u8]) {
+        // SAFETY: the caller's promise.
+        unsafe {
+            let own = core::slice::from_raw_parts_mut(self.start, strings.len());
+            own.copy_from_slice(strings);
+            self.list(own);
+        }
+    }
+
+    /// Makes the lists point to the strings, which are in their place.
+    unsafe fn list(&mut self, strings: &[u8]) {
+        let mut entry = self.lists;
         for string in strings.split_inclusive(|byte| *byte == 0) {
             // SAFETY: the lists have an entry for each string, and a null pointer between them.
             unsafe {
-                if (*entry).is_null() {
-                    arguments_len = string.as_ptr() as usize - area.start as usize;
-                    entry = entry.add(1);
-                }
+                entry = entry.add((*entry).is_null().into());
                 // The dynamic loader keeps its own copy of `GLIBC_TUNABLES`.
-                if area.contains(&(*entry).cast()) {
+                if strings.as_ptr_range().contains(&(*entry).cast()) {
                     *entry = string.as_ptr().cast();
                 }
                 entry = entry.add(1);
             }
         }
+    }
+
+    /// Makes the files under `/proc` agree with these strings. Returns whether that worked.
+    ///
+    /// # Safety
+    /// As for [`Command::replace`].
+    pub unsafe fn tell_kernel(&mut self, strings: &[u8]) -> bool {
+        let arguments = strings.split_inclusive(|byte| *byte == 0).take(self.arguments);
+        let arguments_len = arguments.map(<[u8]>::len).sum();
         let has_moved = core::mem::replace(&mut self.arguments_len, arguments_len) != arguments_len;
         let Some(map) = &mut self.map else {
             return !has_moved;
         };
         // A program that has loaded itself again has left the kernel's strings on its first stack.
-        if map.arguments[0] != area.start as u64 && map.environment[1] - map.arguments[0] == len as u64 {
+        if map.arguments[0] != self.start as u64 && map.environment[1] - map.arguments[0] == strings.len() as u64 {
             // SAFETY: those strings, which have this length.
-            unsafe { core::ptr::copy_nonoverlapping(area.start, map.arguments[0] as *mut u8, len) };
+            unsafe { core::ptr::copy_nonoverlapping(strings.as_ptr(), map.arguments[0] as *mut u8, strings.len()) };
         }
         !has_moved || map.set(arguments_len as u64)
     }

@@ -5,6 +5,7 @@ use crate::base::held::Shared;
 use crate::base::sys::{exit_group, sys};
 use crate::base::{real, report, settings};
 use crate::in_place::{self, Driver, Event, Origin};
+use crate::process::arguments;
 use core::cell::Cell;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use deadheat_wire::worker::{COMMAND_AT, MAILBOX_FILE, Mailbox, PLAN_AT, TOOLS_TURN, WORKERS_TURN, answer, request};
@@ -14,6 +15,9 @@ const MAILBOX_AT: usize = 0x1300_6000_0000;
 
 /// The run follows the plan of its start-up, and gets its own at the end of that.
 static AWAITS_SNAPSHOT: Shared<Cell<bool>> = Shared::cell(false);
+
+/// The run is to hide its arguments, and to leave a snapshot before it gets them.
+static SHARES_START: Shared<Cell<bool>> = Shared::cell(false);
 
 /// What a worker is given by its server.
 pub struct Setup {
@@ -41,6 +45,27 @@ pub fn plan() -> Option<&'static [u8]> {
 /// Whether the start-up of this run is to serve later ones.
 pub fn awaits_snapshot() -> bool {
     AWAITS_SNAPSHOT.get()
+}
+
+/// Whether this run's work before `main` is to serve other commands.
+pub fn shares_start() -> bool {
+    SHARES_START.get()
+}
+
+/// Has a snapshot taken if the arguments are hidden. Returns true in each run that goes on from there, and must take its own plan.
+pub fn take_shared_snapshot() -> bool {
+    let is_wanted = arguments::are_hidden();
+    if is_wanted {
+        in_place::pause();
+        arguments::reveal(command().1);
+    }
+    is_wanted
+}
+
+/// The path of the standard input, and the strings of the command.
+fn command() -> (&'static [u8], &'static [u8]) {
+    let command = part(COMMAND_AT, mailbox().command_len.load(Relaxed));
+    command.split_at(command.iter().position(|byte| *byte == 0).map_or(0, |at| at + 1))
 }
 
 /// Has a snapshot taken if one is awaited. Returns true in each run that goes on from there, and must take its own plan.
@@ -152,48 +177,54 @@ extern "C" fn drive(setup: &mut Setup) -> ! {
 
 /// Makes the run that the tool has asked for, and returns the answer.
 fn run(driver: &mut Driver, setup: &mut Setup, working_directory: &[u8]) -> (u32, u64) {
-    let (asked, key) = (mailbox().flags.load(Relaxed), mailbox().key.load(Relaxed));
-    let command = part(COMMAND_AT, mailbox().command_len.load(Relaxed));
-    let (input, strings) = command.split_at(command.iter().position(|byte| *byte == 0).map_or(0, |at| at + 1));
-    let mut put_command = || {
-        let fill = |place: &mut [u8]| {
-            place.copy_from_slice(strings);
-            true
-        };
-        // SAFETY: the tool sends only commands of the server's shape.
-        let replace = |command: &mut Command| unsafe { command.replace(strings.len(), fill) };
-        if !setup.command.as_mut().is_none_or(replace) {
-            exit_group(settings::REFUSED);
-        }
-    };
+    let (asked, (input, strings)) = (mailbox().flags.load(Relaxed), command());
+    let (key, shared_key) = (mailbox().key.load(Relaxed), mailbox().shared_key.load(Relaxed));
     if asked & request::NEW_FILES != 0 {
         // SAFETY: a terminated path.
         unsafe { sys!(libc::SYS_chdir, working_directory.as_ptr()) };
     }
     if asked & request::NEW_COMMAND != 0 {
         driver.set_input(input);
-        // A snapshot has its command, but the kernel must be told where that lies.
-        if driver.has_snapshot(key) {
-            driver.restore(0);
-            put_command();
+        // SAFETY: the tool sends only commands of the server's shape.
+        if !setup
+            .command
+            .as_mut()
+            .is_none_or(|own| unsafe { own.tell_kernel(strings) })
+        {
+            exit_group(settings::REFUSED);
         }
     }
     let mut is_past_start_up = driver.has_snapshot(key);
-    driver.restore(key);
+    let latest = [key, shared_key].into_iter().find(|key| driver.has_snapshot(*key));
+    driver.restore(latest.unwrap_or(0));
     if let Some(address) = (asked & request::CHECK != 0).then(|| driver.difference()).flatten() {
         return (answer::DIFFERS | answer::SPENT, address);
     }
-    if !is_past_start_up {
-        put_command();
-        AWAITS_SNAPSHOT.set(key != 0);
+    if let Some(own) = setup.command.as_mut().filter(|_| latest.is_none()) {
+        // SAFETY: as above.
+        unsafe { own.place(strings) };
+        SHARES_START.set(shared_key != 0);
     }
+    AWAITS_SNAPSHOT.set(key != 0 && !is_past_start_up);
+    driver.watch_arguments(shared_key != 0, shared_key != 0 && latest.is_none());
     let status = loop {
         match driver.resume() {
-            Event::Paused => driver.save(key),
+            Event::Paused if arguments::are_hidden() => driver.save_shared(shared_key),
+            Event::Paused => {
+                driver.save(key);
+                is_past_start_up = true;
+            }
             Event::Ended(status) => break status,
-            Event::Abandoned(call) => return (answer::ABANDONED | answer::OUTSIDE | answer::SPENT, call.into()),
+            Event::Abandoned(call) => {
+                let flags = answer::ABANDONED | answer::OUTSIDE | answer::SPENT;
+                let own = if driver.may_need_arguments() {
+                    answer::NEEDS_ARGUMENTS
+                } else {
+                    0
+                };
+                return (flags | own, call.into());
+            }
         }
-        is_past_start_up = true;
     };
     let effects = driver.conclude();
     let flags = [

@@ -111,6 +111,7 @@ impl Scheduler {
             atomics: crate::base::work::atomic_variables(),
             work: crate::base::work::total(),
         };
+        let counts = counts.discounting(crate::base::work::repeated_steps());
         counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
     }
 

@@ -1,0 +1,93 @@
+//! Makes what a program does before `main` independent of its arguments, so that the tests of an executable can share it.
+//!
+//! The arguments lie directly before the environment. In every controlled run the padding variable is moved between them, so that all other
+//! variables have the same addresses whatever the arguments are. A run in place can then *hide* its arguments until `main`: their pointers
+//! lead to no memory. If the program uses one of those pointers after all, the run is abandoned.
+
+use crate::base::bytes::c_string;
+use crate::base::held::Shared;
+use crate::in_place::HIDDEN_ARGUMENTS;
+use core::cell::Cell;
+use deadheat_wire::server::PADDING_VARIABLE;
+use libc::c_char;
+
+/// The arguments after the program's name.
+#[derive(Clone, Copy)]
+struct Area {
+    list: *mut *const c_char,
+    count: usize,
+    /// Their strings, with the padding that follows them.
+    bytes: *mut [u8],
+}
+
+static HIDDEN: Shared<Cell<Option<Area>>> = Shared::cell(None);
+
+/// Moves the padding, and hides the arguments if that is wanted and possible.
+///
+/// # Safety
+/// These are the dynamic loader's lists, and no code of the program has run.
+pub unsafe fn arrange(arguments: *const *const c_char, environment: *const *const c_char, hides: bool) {
+    // SAFETY: the caller's promise.
+    unsafe {
+        let count = (environment.offset_from(arguments) as usize).saturating_sub(2);
+        let Some(end) = move_padding(*arguments.add(count), environment.cast_mut()).filter(|_| hides) else {
+            return;
+        };
+        let start = after(*arguments);
+        let area = Area {
+            list: arguments.add(1).cast_mut(),
+            count,
+            bytes: core::ptr::slice_from_raw_parts_mut(start, end as usize - start as usize),
+        };
+        core::slice::from_raw_parts_mut(area.list, count).fill(HIDDEN_ARGUMENTS.start as *const c_char);
+        (*area.bytes).fill(b'-');
+        HIDDEN.set(Some(area));
+    }
+}
+
+/// Whether the arguments are hidden.
+pub fn are_hidden() -> bool {
+    HIDDEN.get().is_some()
+}
+
+/// Gives the program the arguments of this command, which differs from the hidden one in nothing else.
+pub fn reveal(command: &[u8]) {
+    let Some(area) = HIDDEN.take() else { return };
+    // SAFETY: the places that `arrange` has found.
+    let (list, mut rest) = unsafe { (core::slice::from_raw_parts_mut(area.list, area.count), &mut *area.bytes) };
+    for (entry, string) in list.iter_mut().zip(command.split_inclusive(|byte| *byte == 0).skip(1)) {
+        let place;
+        (place, rest) = rest.split_at_mut(string.len());
+        place.copy_from_slice(string);
+        *entry = place.as_ptr().cast();
+    }
+}
+
+/// The address after the NUL of a string.
+unsafe fn after(string: *const c_char) -> *mut u8 {
+    // SAFETY: the caller's string.
+    unsafe { string.add(c_string(string).len() + 1).cast_mut().cast() }
+}
+
+/// Puts the padding's value, and then the variable without a value, before all other variables. Returns the new address of the variable.
+/// Only the tool's own layout is changed, in which the variables are sorted.
+unsafe fn move_padding(last_argument: *const c_char, environment: *mut *const c_char) -> Option<*mut u8> {
+    let name = PADDING_VARIABLE.as_bytes();
+    // SAFETY: the loader's strings. Those that are moved lie end to end, and nothing else refers to them.
+    unsafe {
+        let start = (!last_argument.is_null()).then(|| after(last_argument))?;
+        let (mut end, mut before) = (start, 0);
+        while *environment.add(before) == end.cast() && c_string(end.cast()) < name {
+            (end, before) = (after(end.cast()), before + 1);
+        }
+        let padding = (*environment.add(before) == end.cast()).then(|| c_string(end.cast()))?;
+        let (len, value) = (padding.len() + 1, padding.strip_prefix(name)?.strip_prefix(b"=")?.len());
+        let moved = core::slice::from_raw_parts_mut(start, end as usize - start as usize + len);
+        moved.rotate_right(len);
+        moved[..len - 1].rotate_right(value);
+        let entries = core::slice::from_raw_parts_mut(environment, before + 1);
+        entries.iter_mut().for_each(|entry| *entry = entry.add(len));
+        entries[before] = start.add(value).cast();
+        Some(start.add(value))
+    }
+}

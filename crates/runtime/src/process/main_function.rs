@@ -1,0 +1,45 @@
+//! The call of the program's `main`.
+
+use super::start_up;
+use crate::base::real::real;
+use crate::intercept::openmp;
+use crate::sched::token;
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use libc::{c_char, c_int, c_void};
+
+type Main = unsafe extern "C" fn(c_int, *mut *mut c_char, *mut *mut c_char) -> c_int;
+type Function = Option<unsafe extern "C" fn()>;
+
+/// The program's `main`.
+static MAIN: AtomicUsize = AtomicUsize::new(0);
+
+/// Stands in the place of `main` in a controlled run.
+unsafe extern "C" fn main_of_run(count: c_int, arguments: *mut *mut c_char, environment: *mut *mut c_char) -> c_int {
+    start_up::before_main();
+    // SAFETY: what `__libc_start_main` was given, with the arguments that it gives.
+    let status = unsafe { core::mem::transmute::<usize, Main>(MAIN.load(Relaxed))(count, arguments, environment) };
+    token::leave_process();
+    openmp::before_exit();
+    status
+}
+
+/// What a program's first code calls.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn __libc_start_main(
+    main: Main,
+    count: c_int,
+    arguments: *mut *mut c_char,
+    begin: Function,
+    end: Function,
+    loader_end: Function,
+    stack: *mut c_void,
+) -> c_int {
+    MAIN.store(main as usize, Relaxed);
+    // SAFETY: the loader's: behind the arguments and a null pointer lies the environment.
+    let controlled = unsafe { crate::base::settings::is_controlled(arguments.add(count as usize + 1).cast()) };
+    let start =
+        real!(__libc_start_main: fn(Main, c_int, *mut *mut c_char, Function, Function, Function, *mut c_void) -> c_int);
+    let main = if controlled { main_of_run } else { main };
+    // SAFETY: our caller's arguments.
+    unsafe { start(main, count, arguments, begin, end, loader_end, stack) }
+}
