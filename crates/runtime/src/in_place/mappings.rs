@@ -205,6 +205,9 @@ impl AddressSpace {
     fn change(&mut self, range: Range<u64>, is_mapped: bool, area: Option<Area>) {
         const FLAGS: i32 = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED_NOREPLACE;
         let (start, len) = (range.start, range.end - range.start);
+        if area.is_none() && !self.is_spent {
+            self.pages.explain_faults(&range);
+        }
         // SAFETY: the run has asked for it, or knows nothing of this memory.
         let result = unsafe {
             match area {

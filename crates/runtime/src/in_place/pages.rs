@@ -63,7 +63,7 @@ pub struct Pages {
     zeroes: Contents,
     pub tables: PageTables,
     server: i32,
-    /// The count of faults at the last search of all pages.
+    /// The count of faults at the last search, with those that are explained since.
     faults: i64,
     waste: usize,
     /// No page that is zeroed now can be missing from the list.
@@ -177,17 +177,33 @@ impl Pages {
         faults() != self.faults
     }
 
-    /// Adds the written pages of all these ranges, unless there was no fault since the last time.
-    pub fn refresh(&mut self, ranges: impl Iterator<Item = Range<u64>>) {
+    /// Adds the written pages of the ranges that runs have `mapped`, and of the `original` ones. Each new page has cost a fault, so the
+    /// search ends when all faults are explained. That is not true of a page that the server had too.
+    pub fn refresh(&mut self, mapped: impl Iterator<Item = Range<u64>>, original: impl Iterator<Item = Range<u64>>) {
+        let (count, known) = (faults(), self.written.len());
+        if count == self.faults {
+            return;
+        }
+        mapped.for_each(|range| self.find_written(range));
+        if count != self.faults + (self.written.len() - known) as i64 {
+            original.for_each(|range| self.find_written(range));
+        }
+        self.faults = faults();
+    }
+
+    /// Accounts for the faults in a range that a run has mapped, before it is unmapped.
+    pub fn explain_faults(&mut self, range: &Range<u64>) {
         if self.has_faulted() {
-            ranges.for_each(|range| self.find_written(range));
-            self.faults = faults();
+            let mut pages = 0;
+            self.tables
+                .each_private(range.clone(), |found| pages += (found.end - found.start) / PAGE);
+            self.faults += pages as i64 - within(&self.written, range).len() as i64;
         }
     }
 
     /// The next refresh must search, since pages have moved without a fault.
     pub fn doubt(&mut self) {
-        self.faults = 0;
+        self.faults = i64::MIN / 2;
     }
 
     /// Adds the written pages of a range.

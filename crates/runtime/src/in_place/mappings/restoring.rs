@@ -42,11 +42,15 @@ fn changed_lines(a: &Contents, b: &Contents, has_wide_vectors: bool) -> u64 {
         .rfold(0, |lines, pair| lines << 1 | u64::from(differs(pair)))
 }
 
-/// The ranges in which runs can have written.
-fn restored<'a>(tracked: &'a [Piece<()>], actual: &'a [Piece<Area>]) -> impl Iterator<Item = Range<u64>> + 'a {
+/// The ranges that runs have mapped and can have written.
+fn mapped(actual: &[Piece<Area>]) -> impl Iterator<Item = Range<u64>> {
     let anonymous = actual.iter().filter(|piece| piece.value.kind == Kind::Anonymous);
-    let tracked = tracked.iter().map(|piece| piece.start..piece.end);
-    tracked.chain(anonymous.map(|piece| piece.start..piece.end))
+    anonymous.map(|piece| piece.start..piece.end)
+}
+
+/// The other ranges that they can have written.
+fn original(tracked: &[Piece<()>]) -> impl Iterator<Item = Range<u64>> {
+    tracked.iter().map(|piece| piece.start..piece.end)
 }
 
 impl AddressSpace {
@@ -109,7 +113,7 @@ impl AddressSpace {
 
     fn refresh(&mut self) {
         self.pages
-            .refresh(restored(self.tracked.pieces(), self.actual.pieces()));
+            .refresh(mapped(self.actual.pieces()), original(self.tracked.pieces()));
     }
 
     /// Unmaps the files of the run that has ended, and finds the pages that it has written.
@@ -252,7 +256,7 @@ impl AddressSpace {
             let line = lines.filter(|lines| *lines != 0).map(u64::trailing_zeros);
             found = found.or(line.map(|line| page.address + u64::from(line) * 64));
         };
-        for range in restored(self.tracked.pieces(), self.actual.pieces()) {
+        for range in original(self.tracked.pieces()).chain(mapped(self.actual.pieces())) {
             let (tables, known) = (self.pages.tables, &mut self.pages);
             tables.each_private(range, |found| {
                 pages::addresses(found).for_each(|address| compare(known.original(address)))
