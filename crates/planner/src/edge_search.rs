@@ -207,6 +207,11 @@ impl EdgeSearch {
         self.schedules.made() >= FIXED || self.stopped >= ATTEMPTS
     }
 
+    /// Whether fixed schedules or first tests of edges are left.
+    pub fn has_open_edges(&self) -> bool {
+        self.schedules.has_tests(0) && self.stopped == 0
+    }
+
     /// Whether enough schedules in a row showed nothing new.
     pub fn is_quiet(&self, settings: &Settings) -> bool {
         self.quiet >= self.quiet_needed(settings)
@@ -215,7 +220,7 @@ impl EdgeSearch {
     /// Whether further schedules can add nothing that the stopping rule asks for.
     pub fn is_finished(&self, settings: &Settings) -> bool {
         if self.is_for_late_edges {
-            return !self.schedules.has_tests(0) || self.stopped > 0;
+            return !self.has_open_edges();
         }
         let has_tests = self.schedules.has_tests(self.singles(settings)) || self.has_background_tests();
         !has_tests && self.quiet >= self.quiet_wanted(settings) || self.stopped >= ATTEMPTS

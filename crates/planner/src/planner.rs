@@ -219,6 +219,21 @@ impl Planner {
         self.edges.as_ref().is_none_or(EdgeSearch::has_begun)
     }
 
+    /// Whether runs are left that test edges for the first time.
+    pub fn has_open_edges(&self) -> bool {
+        self.edges.as_ref().is_some_and(EdgeSearch::has_open_edges)
+    }
+
+    /// What its searches have cost.
+    pub fn spent(&self) -> Cost {
+        self.lanes.iter().map(|lane| lane.spent).sum()
+    }
+
+    /// Takes over what the search of the beginning has done since this planner was made.
+    pub fn follow(&mut self, beginning: &Planner) {
+        self.earlier = beginning.progress(&Found::default());
+    }
+
     /// The allowance of the runs that prove and explain findings.
     pub fn proof_allowance(&self, found: &Found) -> Allowance {
         match self.scope {

@@ -253,6 +253,45 @@ int main() {
 }
 
 #[test]
+fn the_end_of_a_stress_test_is_searched_before_its_share_is_spent() {
+    const STRESS: &str = r#"
+#include <assert.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+static atomic_int count, is_done, result;
+static void *work(void *is_last) {
+    for (int i = 0; i < 60000; i++) count++;
+    if (is_last) { is_done = 1; result = 1; }
+    while (is_last && count) sched_yield();
+    return 0;
+}
+int main(int c, char **v) {
+    pthread_t a, b;
+    void *volatile costly = malloc(24 << 20);
+    pthread_create(&a, 0, work, 0);
+    pthread_create(&b, 0, work, &b);
+    pthread_join(a, 0);
+    while (!is_done) sched_yield();
+    assert(!BUGS || atoi(v[1]) != 5 || result);
+    count = 0;
+    pthread_join(b, 0);
+}
+"#;
+    let suite = test(&project_of("search-late", STRESS, true), &[]);
+    assert_eq!(with_findings(&suite), [5]);
+    for test in &suite["tests"].as_array().unwrap()[..5] {
+        let [edges, reversed, forced] =
+            ["edges", "edges_reversed", "edges_forced"].map(|key| test["search"][key].as_u64().unwrap());
+        assert!(
+            test["status"] == "checked" && edges > 4 && reversed + forced == edges,
+            "{test}"
+        );
+    }
+}
+
+#[test]
 fn tests_that_show_the_race_of_another_prove_their_own_races_and_are_searched_after_the_fix() {
     let with_common_race = SOURCE
         .replace("int unguarded;", "int unguarded, common;")

@@ -52,6 +52,8 @@ pub(super) struct Hunter<'a> {
     settings: Settings,
     /// That of the latest scope.
     planner: Planner,
+    /// That of the late edges, while it takes turns with the beginning.
+    late: Option<Planner>,
     /// The first run that counts. Its scope is the whole, unless it has reached the bound of a probe.
     first: (Scope, RunSummary),
     /// The scope of the last detection run.
@@ -78,6 +80,7 @@ impl<'a> Hunter<'a> {
                 (first.0, &first.1),
                 None,
             ),
+            late: None,
             subject,
             findings,
             runs,
@@ -342,15 +345,46 @@ impl<'a> Hunter<'a> {
         if run.end == RunEnd::Bounded && run.counts.detection_cost() < whole / 2 {
             self.plan(Reach::All, Scope::Beginning, &run);
             self.has_beginning = true;
-            while self.take_turn()? {}
+            while self.take_turn()? {
+                self.test_late_edges(whole)?;
+            }
         }
         Ok(())
     }
 
+    /// A share could end before the beginning's optional runs do. So once that has tested its edges, the `whole` runs for later edges
+    /// get as much as it has cost.
+    fn test_late_edges(&mut self, whole: Cost) -> Flow {
+        let is_due = |late: Cost, beginning: &Planner| late.saturating_add(whole) <= beginning.spent();
+        let can_end = self.purse.left().is_some() && self.first.1.end == RunEnd::Passed;
+        if !can_end || self.planner.has_open_edges() || !is_due(0, &self.planner) {
+            return Ok(());
+        }
+        let late = match self.late.take() {
+            Some(late) => late,
+            None => self.new_planner(Reach::LateEdges, Scope::Whole, &self.first.1.clone()),
+        };
+        let beginning = std::mem::replace(&mut self.planner, late);
+        let mut flow = Ok(true);
+        while matches!(flow, Ok(true)) && self.planner.has_open_edges() && is_due(self.planner.spent(), &beginning) {
+            flow = self.take_turn();
+        }
+        self.late = Some(std::mem::replace(&mut self.planner, beginning));
+        flow.map(drop)
+    }
+
+    fn new_planner(&mut self, reach: Reach, scope: Scope, first: &RunSummary) -> Planner {
+        let (traits, beginning) = (
+            self.findings.traits(&self.subject),
+            self.has_beginning.then_some(&self.planner),
+        );
+        Planner::new(&self.settings, reach, traits, (scope, first), beginning)
+    }
+
     fn plan(&mut self, reach: Reach, scope: Scope, first: &RunSummary) {
-        let traits = self.findings.traits(&self.subject);
-        let beginning = self.has_beginning.then_some(&self.planner);
-        self.planner = Planner::new(&self.settings, reach, traits, (scope, first), beginning);
+        let mut late = self.late.take().filter(|_| reach == Reach::LateEdges);
+        late.iter_mut().for_each(|late| late.follow(&self.planner));
+        self.planner = late.unwrap_or_else(|| self.new_planner(reach, scope, first));
         let stored = self
             .runs
             .journal
