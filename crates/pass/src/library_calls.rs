@@ -155,6 +155,15 @@ impl Call<'_> {
         Extent::Dynamic(ir.select(is_large, ir.add(length, ir.int(1)), limit))
     }
 
+    /// The checked part of a mapping that is removed. A reservation can have gigabytes, and the check costs memory for each byte.
+    fn start_of_mapping(&self) -> Extent {
+        const MOST: u64 = 256 << 10;
+        let (ir, length) = (self.ir, self.argument(1));
+        ir.position(self.call, self.call);
+        let is_large = ir.compare(LLVMIntPredicate::LLVMIntUGE, length, ir.int(MOST));
+        Extent::Dynamic(ir.select(is_large, ir.int(MOST), length))
+    }
+
     /// Items of a size: as many bytes; none if they are fewer than `least`.
     fn items(&self, count: u32, size: u32, least: u64) -> Value {
         let (ir, number) = (self.ir, self.argument(count));
@@ -175,6 +184,7 @@ impl Call<'_> {
             "dh_block_freed" if self.shaped("pn") => {
                 self.add(SiteKind::Free, self.argument(0), Extent::Dynamic(self.argument(1)), 0);
             }
+            "munmap" if self.shaped("pn") => self.add(SiteKind::Free, self.argument(0), self.start_of_mapping(), 0),
             "bcopy" if self.shaped("ppn") => {
                 self.read(0, self.bytes(2));
                 self.write(1, self.bytes(2));

@@ -44,6 +44,7 @@ impl Records {
         let end = |records: &Records| {
             records.ended.as_ref().map(|ended| Ended {
                 pid: 0,
+                back_edges: 0,
                 ..ended.record.clone()
             })
         };
