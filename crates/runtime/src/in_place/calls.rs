@@ -50,8 +50,9 @@ impl Layer {
             let result = result.or_else(|| self.about_descriptors(number, arguments));
             let result = result.or_else(|| self.about_paths(number, arguments));
             let result = result.or_else(|| self.about_process(number, arguments));
-            // The runtime probes addresses with that call.
-            if result == Some(-(EFAULT as isize)) && number != SYS_process_vm_readv {
+            // The runtime probes addresses in this way, and Rust's library probes the kernel.
+            let is_probe = number == SYS_process_vm_readv || number == SYS_statx && arguments[1] == 0;
+            if result == Some(-(EFAULT as isize)) && !is_probe {
                 self.suspect_arguments();
             }
             result.unwrap_or_else(|| abandon())
