@@ -62,6 +62,11 @@ pub const OTHERS: u64 = 1 << 62;
 /// Key of the edges through all message queues of POSIX.
 pub const QUEUES: u64 = OTHERS | 1 << 60;
 
+/// Key of the edges from those who give `epoll_ctl` this data to those who get it back in an event.
+pub fn epoll_data(data: u64) -> u64 {
+    OTHERS | 1 << 57 | data & ((1 << 57) - 1)
+}
+
 /// `t` is about to do something with this descriptor that others may learn of: it writes, closes, connects.
 pub fn tells(t: &Thread, fd: i32) {
     scheduler().told.set(true);

@@ -34,7 +34,6 @@ macro_rules! told {
 
 told! {
     fn access(path: Path, mode: c_int) -> c_int => Existence(AT_FDCWD, path);
-    fn epoll_ctl(epoll: c_int, what: c_int, fd: c_int, event: Buffer) -> c_int;
     fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int => Existence(directory, path);
     fn ftruncate(fd: c_int, len: off_t) -> c_int;
     fn ftruncate64(fd: c_int, len: off_t) -> c_int;

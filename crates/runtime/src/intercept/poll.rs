@@ -3,7 +3,8 @@
 
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
-use crate::detect::kernel_edges::told;
+use crate::detect::kernel_edges::{epoll_data, tells_by, told, told_by};
+use crate::detect::observe;
 use crate::os::clock;
 use crate::os::descriptors::settle;
 use crate::sched::cancel;
@@ -12,7 +13,7 @@ use crate::sched::token::{point, wait};
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
-use deadheat_model::Operation;
+use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, epoll_event, pollfd, timespec, timeval};
 
 const SET_WORDS: usize = 1024 / 64;
@@ -166,13 +167,18 @@ unsafe fn epoll_until(t: &Thread, epoll: c_int, events: *mut epoll_event, room: 
         }
         got
     };
-    until(t, deadline, attempt, |list| {
+    let count = until(t, deadline, attempt, |list| {
         list.push(pollfd {
             fd: epoll,
             events: libc::POLLIN,
             revents: 0,
         })
-    })
+    });
+    for at in 0..count {
+        // SAFETY: an event that the kernel has written.
+        told_by(t, epoll_data(unsafe { (*events.add(at as usize)).u64 }));
+    }
+    count
 }
 
 /// Deadline of an optional relative time.
@@ -214,6 +220,15 @@ interpose! {
     }
     fn epoll_wait(t; epoll: c_int, events: *mut epoll_event, room: c_int, timeout: c_int) -> c_int {
         epoll_until(t, epoll, events, room, milliseconds(timeout))
+    }
+    fn epoll_ctl(t; epoll: c_int, what: c_int, fd: c_int, event: *mut epoll_event) -> c_int {
+        let result = c_result(sys!(libc::SYS_epoll_ctl, epoll, what, fd, event)) as c_int;
+        observe::told(t.id, ObjectKind::Descriptor, None);
+        if result == 0 && what != libc::EPOLL_CTL_DEL {
+            // SAFETY: the kernel has just read it.
+            tells_by(t, epoll_data(unsafe { (*event).u64 }));
+        }
+        result
     }
     fn epoll_pwait(t; epoll: c_int, events: *mut epoll_event, room: c_int, timeout: c_int, mask: *const u64) -> c_int {
         // SAFETY: the caller's arguments.

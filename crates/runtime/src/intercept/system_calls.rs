@@ -2,7 +2,7 @@
 //! the library's function of the same name. All others go to the kernel.
 
 use super::{
-    children, clocks, closing, exec, exits, file_locks, files, fork, kernel_state, made, masks, poll, read_write,
+    children, clocks, closing, exec, exits, file_locks, files, fork, made, masks, poll, read_write,
     signal_calls, signal_waits, sleep, sockets, timers,
 };
 use crate::base::sys::sys;
@@ -31,7 +31,7 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_pipe2 => made::pipe2(a as *mut c_int, b as c_int) as isize,
             libc::SYS_socketpair => made::socketpair(fd, b as c_int, c as c_int, d as *mut c_int) as isize,
             libc::SYS_epoll_create1 => made::epoll_create1(fd) as isize,
-            libc::SYS_epoll_ctl => kernel_state::epoll_ctl(fd, b as c_int, c as c_int, d as _) as isize,
+            libc::SYS_epoll_ctl => poll::epoll_ctl(fd, b as c_int, c as c_int, d as _) as isize,
             libc::SYS_dup => made::dup(fd) as isize,
             libc::SYS_dup2 => closing::dup2(fd, b as c_int) as isize,
             libc::SYS_dup3 => closing::dup3(fd, b as c_int, c as c_int) as isize,
