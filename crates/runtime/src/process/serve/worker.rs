@@ -186,11 +186,8 @@ fn run(driver: &mut Driver, setup: &mut Setup, working_directory: &[u8]) -> (u32
     if asked & request::NEW_COMMAND != 0 {
         driver.set_input(input);
         // SAFETY: the tool sends only commands of the server's shape.
-        if !setup
-            .command
-            .as_mut()
-            .is_none_or(|own| unsafe { own.tell_kernel(strings) })
-        {
+        let tell = |own: &mut Command| unsafe { own.tell_kernel(strings) };
+        if !setup.command.as_mut().is_none_or(tell) {
             exit_group(settings::REFUSED);
         }
     }
