@@ -91,7 +91,7 @@ pub enum RunError {
     NoRuntime(String),
     /// The run reached the limit of its account, and has no result.
     #[error("a run was cut at the limit of its cost")]
-    Cut(Box<Records>),
+    Cut(Box<Run>),
     /// The checking mode of runs in place has found a fault.
     #[error("a run in place differs from one in a fresh process in {0}")]
     InPlace(String),

@@ -380,7 +380,7 @@ impl Stage {
         self.note_usage(&run);
         let limit = given.extension.third.max_cost;
         if limit > 0 && run.records.ended_early && run.records.cost(given.mode.detects()) >= limit {
-            return Err(RunError::Cut(run.records.into()));
+            return Err(RunError::Cut(run.into()));
         }
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);

@@ -138,3 +138,34 @@ fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
         assert!(status == 1 && printed.contains("the work is repeated"), "{printed}");
     }
 }
+
+#[test]
+fn further_iterations_in_place_are_a_difference_unless_more_is_printed() {
+    let place = Place::new("in-place-iterations");
+    let is_repeated = |name: &str, output: &str| {
+        let digits = format!(
+            r#"for (volatile long id = msync((void *)0x130060000000, 1, 1) ? 99 : 100; id; id /= 10) {output}; pthread_t a, b;"#
+        );
+        let source = ORDER.replace("pthread_t a, b;", &digits).replace("CHECK", "first");
+        place.build(name, &format!("int putchar(int);\n{}", source.replace("ROUNDS", "2")));
+        let (status, printed) = place.run(&["hunt", "--", &format!("./{name}")]);
+        assert_eq!(status, 0, "{printed}");
+        printed.contains("the work is repeated")
+    };
+    if is_supported(&place) {
+        assert!(is_repeated("silent", ""));
+        assert!(!is_repeated("printing", "putchar('0' + id % 10)"));
+    }
+}
+
+#[test]
+fn a_run_with_a_misuse_is_still_compared() {
+    let place = Place::new("in-place-misuse");
+    let source = ORDER.replace("round < ROUNDS", "round < 2 + msync((void *)0x130060000000, 1, 1)");
+    let source = source.replace("pthread_join(b, 0);", "pthread_join(b, 0); pthread_mutex_unlock(&m);");
+    place.build("order", &source.replace("CHECK", "first"));
+    if is_supported(&place) {
+        let (_, printed) = place.run(&["hunt", "--", "./order"]);
+        assert!(printed.contains("the work is repeated"), "{printed}");
+    }
+}

@@ -175,6 +175,17 @@ impl Search {
         }
     }
 
+    /// The operation that the last live thread has reached follows one of a thread that has ended. It cannot be paused itself.
+    pub fn follows_ended(&mut self, touch: Touch, location: u64) {
+        let occurrence = Occurrence {
+            thread: self.running,
+            point: self.progress(self.running).points,
+            location,
+            slice: self.observed.slices.len() as u32,
+        };
+        self.edges.follows(occurrence, touch);
+    }
+
     /// The running thread blocks, and does `next` when it resumes.
     pub fn blocks(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
@@ -433,10 +444,11 @@ impl Search {
         self.edges.executed(occurrence, pending.touch, pending.test);
         if pending.is_try_lock {
             let object = self.unlocks_of(pending.touch.object);
-            if let Some(overtaken) = self.pauses.executed(Touch { object, writes: true }, pending.location) {
+            let touch = Touch { object, writes: true };
+            if let Some(overtaken) = self.pauses.executed(touch, pending.location) {
                 self.edges.reversed(overtaken);
             }
-            self.edges.follows_reads(occurrence, object);
+            self.edges.follows(occurrence, touch);
         }
     }
 

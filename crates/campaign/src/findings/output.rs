@@ -1,5 +1,6 @@
 //! What a failing program said about its failure.
 
+use deadheat_confirm::outcome::panic;
 use deadheat_confirm::{Outcome, Run};
 
 /// The most lines, and the most characters of each.
@@ -7,6 +8,16 @@ const LINES: usize = 8;
 const COLUMNS: usize = 200;
 /// How test frameworks begin the message of a failed check: GoogleTest, Catch2, doctest.
 const FAILED_CHECK: [&str; 3] = [": Failure", ": FAILED:", ": ERROR: "];
+
+/// The number of panics and failed checks that a run has printed.
+pub fn announced_failures(run: &Run) -> usize {
+    let count = |text: &str| panic::all(text).len() + text.lines().filter(|line| is_failed_check(line)).count();
+    count(&run.stdout.text()) + count(&run.stderr.text())
+}
+
+fn is_failed_check(line: &str) -> bool {
+    FAILED_CHECK.iter().any(|start| line.contains(start))
+}
 
 /// The lines of a run's output that explain how it failed; none where the failure's own text does.
 pub fn of_failure(run: &Run) -> Vec<String> {
@@ -28,8 +39,7 @@ pub fn of_failure(run: &Run) -> Vec<String> {
             rest.take_while(|line| line.starts_with(' ')).take(LINES).collect()
         }
         Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_) => {
-            let is_check = |line: &String| FAILED_CHECK.iter().any(|start| line.contains(start));
-            let message = both().skip_while(|line| !is_check(line));
+            let message = both().skip_while(|line| !is_failed_check(line));
             let message = message.take_while(|line| !line.starts_with("[ ") && !line.starts_with("====="));
             let message: Vec<String> = message.take(LINES).collect();
             let last = if stderr.is_empty() { &stdout } else { &stderr };

@@ -255,13 +255,12 @@ fn examine(program: &Program) -> Result<Option<Framework>, Reason> {
 /// A build system's command line in a directory, with this process's environment. It is not yet resolved.
 fn command(words: &[String], directory: PathBuf) -> Program {
     let name = OsString::from(words.first().map_or("", String::as_str));
-    let is_own = |name: &OsString| name.as_bytes().starts_with(b"DEADHEAT_");
     Program {
         file: name.clone().into(),
         name,
         args: words.iter().skip(1).map(Into::into).collect(),
         directory,
-        environment: std::env::vars_os().filter(|(name, _)| !is_own(name)).collect(),
+        environment: program::inherited_environment(),
         stdin: Vec::new(),
         chosen: Default::default(),
     }

@@ -2,6 +2,7 @@
 
 use super::Run;
 use super::records::{Process, Records};
+use deadheat_model::MisuseKind;
 use deadheat_wire::record::Ended;
 
 /// The first part in which two runs differ.
@@ -33,18 +34,28 @@ macro_rules! fields {
 }
 
 impl Run {
-    /// What differs between the ends and the records of two runs, apart from times, and from ids and the work of printing those.
+    /// What differs between the ends and the records of two runs, apart from times and ids.
     pub fn difference(&self, other: &Run) -> Option<Difference> {
-        fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records))
+        // An object in a dead frame holds what the runtime has left there, so the runs need only agree on its first use.
+        let [dead, other_dead] = [self, other].map(|run| {
+            let mut misuses = run.records.misuses.iter();
+            misuses.find(|misuse| misuse.kind == MisuseKind::UseAfterReturn)
+        });
+        if dead.or(other_dead).is_some() {
+            return compare("misuses", &dead, &other_dead);
+        }
+        // An id with more digits, such as a thread's in a Rust panic, takes more iterations to print.
+        let prints_more = self.stdout.kept.len() != other.stdout.kept.len() || self.stderr.kept.len() != other.stderr.kept.len();
+        fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records, !prints_more))
     }
 }
 
 impl Records {
-    fn difference(&self, other: &Records) -> Option<Difference> {
+    fn difference(&self, other: &Records, counts_iterations: bool) -> Option<Difference> {
         let end = |records: &Records| {
             records.ended.as_ref().map(|ended| Ended {
                 pid: 0,
-                back_edges: 0,
+                back_edges: if counts_iterations { ended.back_edges } else { 0 },
                 ..ended.record.clone()
             })
         };

@@ -108,15 +108,12 @@ impl Program {
     pub fn find(name: &OsStr, args: Vec<OsString>) -> Result<Program, ProgramError> {
         let directory = std::env::current_dir().map_err(|e| ProgramError::Unreadable(".".into(), e))?;
         let file = locate(name, &directory)?;
-        let own = |key: &OsStr| key.to_str().is_some_and(|k| k.starts_with("DEADHEAT_"));
-        let mut environment = std::env::vars_os().filter(|(k, _)| !own(k)).collect();
-        without_panic_backtraces(&mut environment);
         Ok(Program {
             file,
             name: name.to_owned(),
             args,
             directory,
-            environment,
+            environment: inherited_environment(),
             stdin: Vec::new(),
             chosen: Chosen::default(),
         })
@@ -150,16 +147,19 @@ impl Program {
     }
 }
 
+/// This process's environment as a program gets it, without deadheat's own variables.
+///
 /// Printing the backtrace of a Rust panic takes far longer than a typical run, and the report has that stack anyway.
 /// Backtraces that the program captures itself stay as they were.
-fn without_panic_backtraces(environment: &mut Vec<(OsString, OsString)>) {
+pub fn inherited_environment() -> Vec<(OsString, OsString)> {
+    let is_own = |key: &OsStr| key.as_encoded_bytes().starts_with(b"DEADHEAT_");
+    let mut environment = Vec::from_iter(std::env::vars_os().filter(|(key, _)| !is_own(key)));
     let wanted = environment.iter_mut().find(|(name, value)| name == "RUST_BACKTRACE" && value != "0");
-    let Some(before) = wanted.map(|(_, value)| std::mem::replace(value, "0".into())) else {
-        return;
-    };
-    if environment.iter().all(|(name, _)| name != "RUST_LIB_BACKTRACE") {
+    let before = wanted.map(|(_, value)| std::mem::replace(value, "0".into()));
+    if let Some(before) = before.filter(|_| environment.iter().all(|(name, _)| name != "RUST_LIB_BACKTRACE")) {
         environment.push(("RUST_LIB_BACKTRACE".into(), before));
     }
+    environment
 }
 
 /// The undefined dynamic symbols of a file, if it can be read.

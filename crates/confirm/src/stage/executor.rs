@@ -92,7 +92,7 @@ impl<'a> Executor<'a> {
     fn charged(self, plan: &Plan, run: Result<Run, RunError>) -> Result<Run, RunError> {
         let records = match &run {
             Ok(run) => &run.records,
-            Err(RunError::Cut(records)) => records,
+            Err(RunError::Cut(run)) => &run.records,
             Err(_) => return run,
         };
         self.charge(RUN_OVERHEAD + records.cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100);

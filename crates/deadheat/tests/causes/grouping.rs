@@ -65,6 +65,17 @@ fn locks_that_are_held_by_accident_neither_join_nor_split_bugs() {
 }
 
 #[test]
+fn a_statement_that_outlives_the_blocks_which_one_function_frees_is_one_finding() {
+    let place = Place::new("causes-teardown");
+    place.build_with("cc", "teardown.c", include_str!("subjects/teardown.c"), &["-O0"]);
+    for (words, bugs) in [("--store one -- ./teardown", 1), ("--store two -- ./teardown apart", 2)] {
+        let (_, report) = hunt(&place, words);
+        assert!(proven(&report).len() >= 2, "{report}");
+        assert_findings(&report, bugs);
+    }
+}
+
+#[test]
 fn a_wake_up_that_is_lost_in_a_function_without_its_lock_belongs_to_the_race() {
     let place = Place::new("causes-signal");
     place.build("signal", include_str!("subjects/unlocked_signal.c"));

@@ -264,7 +264,6 @@ static atomic_int count, is_done, result;
 static void *work(void *is_last) {
     for (int i = 0; i < 60000; i++) count++;
     if (is_last) { is_done = 1; result = 1; }
-    while (is_last && count) sched_yield();
     return 0;
 }
 int main(int c, char **v) {
@@ -275,7 +274,6 @@ int main(int c, char **v) {
     pthread_join(a, 0);
     while (!is_done) sched_yield();
     assert(!BUGS || atoi(v[1]) != 5 || result);
-    count = 0;
     pthread_join(b, 0);
 }
 "#;
@@ -285,7 +283,7 @@ int main(int c, char **v) {
         let [edges, reversed, forced] =
             ["edges", "edges_reversed", "edges_forced"].map(|key| test["search"][key].as_u64().unwrap());
         assert!(
-            test["status"] == "checked" && edges > 4 && reversed + forced == edges,
+            test["status"] == "checked" && edges > 2 && reversed + forced == edges,
             "{test}"
         );
     }
@@ -334,4 +332,26 @@ fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_s
         let suite = report(&place, &["test", "--effort", "quick", "./ends"]).unwrap();
         assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
     }
+}
+
+#[test]
+fn a_run_that_has_printed_a_failed_check_is_finished_although_the_share_is_spent() {
+    let failing = r#"
+    if (BUGS && (long)test == 9 && after != before + 1) {
+        fputs("counter.c:1: Failure\n", stderr);
+        for (volatile long i = 1; i != 50000000; i++) i |= 0;
+        exit(1);
+    }"#;
+    let source = SOURCE.replace("    assert(!BUGS || (long)test != 9 || after == before + 1);", failing);
+    let place = project_of("search-cut-failure", &format!("#include <stdio.h>\n{source}"), true);
+    assert_eq!(with_findings(&test(&place, &[])), [9, 11]);
+}
+
+#[test]
+fn tests_of_a_build_system_print_no_backtraces() {
+    let check = r#"assert(*getenv("RUST_BACKTRACE") == '0'); pthread_t a, b;"#;
+    let place = project_of("search-backtraces", &SOURCE.replace("pthread_t a, b;", check), false);
+    let mut command = place.tool(&["test", ".", "--effort", "quick"]);
+    let output = command.env("RUST_BACKTRACE", "1").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }

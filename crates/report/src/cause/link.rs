@@ -10,7 +10,7 @@ use super::origin::{LockName, blamed, unlocked_and_locked, variable_path};
 use super::same_family;
 use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
 use crate::frame::{is_same_line, is_same_place, user_frame};
-use deadheat_model::{AccessKind, MisuseKind, Verdict};
+use deadheat_model::{AccessKind, HarmKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 
 /// A function, with the name of its file.
@@ -263,8 +263,20 @@ impl<'a> Race<'a> {
         })
     }
 
+    /// Whether the statement that races with a `free` also uses another block after the same function has freed it.
+    fn outlives_same_teardown(&self, failure: &Finding) -> bool {
+        let (Some(end), Some(block)) = (self.end_of_lifetime(), &failure.freed) else {
+            return false;
+        };
+        let mut users = self.sides.iter().map(|side| &side.frames[0]).filter(|frame| *frame != end);
+        let freeing = block.freed.iter().flat_map(|place| &place.stack);
+        // A function that starts a thread or a test is in most stacks, so only the `free` and its caller count.
+        freeing.filter(|frame| !frame.of_system()).take(2).any(|frame| function(frame) == function(end))
+            && users.any(|user| block.used.stack.iter().any(|frame| is_same_line(frame, user)))
+    }
+
     fn explains(&self, failure: &Finding) -> bool {
-        if self.shares_weak_ordering(failure) {
+        if self.shares_weak_ordering(failure) || self.outlives_same_teardown(failure) {
             return true;
         }
         let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
@@ -309,6 +321,15 @@ impl<'a> Race<'a> {
 
 pub(super) fn explains(race: &Finding, failure: &Finding) -> bool {
     Race::of(0, race, &Origin::default()).is_some_and(|race| race.explains(failure))
+}
+
+/// Whether a crash is at the statement at which a use of a freed block has ended another run.
+fn is_fault_of(crash: &Finding, freed_use: &Finding) -> bool {
+    let [end, other_end] = [crash, freed_use].map(|entry| user_frame(&entry.ended_at.as_ref()?.stack));
+    let used = freed_use.freed.as_ref().and_then(|block| user_frame(&block.used.stack));
+    crash.freed.is_none()
+        && crash.harm.as_ref().is_some_and(|harm| harm.kind == HarmKind::Signal)
+        && [end, other_end].iter().all(|end| end.zip(used).is_some_and(|(a, b)| is_same_place(a, b)))
 }
 
 /// Disjoint sets of entries. Two anchored sets cannot be joined.
@@ -384,7 +405,10 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
     }
     let is_timing = |index: usize| entries[index].0.verdict == Verdict::Timing;
     for &a in &failures {
-        let is_same = |b: &&usize| is_timing(a) == is_timing(**b) && entries[a].1.is_same_failure(entries[**b].1);
+        let is_same = |b: &&usize| {
+            let ((one, origin), (other, others)) = (entries[a], entries[**b]);
+            is_timing(a) == is_timing(**b) && (origin.is_same_failure(others) || is_fault_of(one, other))
+        };
         for &b in failures.iter().filter(is_same) {
             let (root_a, root_b) = (sets.root(a), sets.root(b));
             let has_race = |sets: &mut Sets, root| races.iter().any(|race| sets.root(race.index) == root);

@@ -2,6 +2,7 @@
 
 use crate::base::held::{Held, Shared};
 use crate::base::report;
+use crate::detect::clocks::OBSERVER;
 use crate::events;
 use crate::memory::stacks;
 use crate::sched::state;
@@ -93,6 +94,27 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
     if table::live() == 1 || t.keep.get() > 0 || is_left_out(t, next) {
         return None;
     }
+    Some(observed_location(t, next))
+}
+
+/// Whether an operation of the last live thread can end an edge. After all joins it could not have come first.
+#[inline(always)]
+pub fn may_follow_ended_thread(t: &Thread, touch: Touch) -> bool {
+    OBSERVER.unjoined.get() > 0 && follows_cold(t, touch)
+}
+
+/// What such an operation touches, and its location.
+#[inline(always)]
+pub fn after_ended_thread(t: &Thread, next: &Operation) -> Option<(Touch, u64)> {
+    let is_last = table::live() == 1 && observes() && *next != Operation::External;
+    let touch = Touch::of(next).filter(|touch| is_last && may_follow_ended_thread(t, *touch))?;
+    let location = observed_location(t, next);
+    cold_slot(touch).set(0);
+    Some((touch, location))
+}
+
+#[inline(always)]
+fn observed_location(t: &Thread, next: &Operation) -> u64 {
     let exact = matches!(next, Operation::Access(_));
     let (number, uses) = stacks::counted(t, exact, FRAMES.get());
     let was_hot = is_hot_location((number, uses));
@@ -110,7 +132,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
         .filter(|location| *location != 0)
         .unwrap_or_else(|| new_location(number));
     LAST.set(Some(location));
-    Some(location)
+    location
 }
 
 /// Whether the run observes edges.

@@ -401,6 +401,9 @@ impl Scheduler {
         events::arrives(t, self.step.get(), next);
         if let Some(mut search) = self.search() {
             search.arrives(next, || crate::sched::search::location(t, next));
+            if let Some((touch, location)) = crate::sched::search::after_ended_thread(t, next) {
+                search.follows_ended(touch, location);
+            }
         }
         clock::tick();
         if self.step.get().is_multiple_of(HEARTBEAT_STEPS) {

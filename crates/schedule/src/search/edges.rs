@@ -258,16 +258,20 @@ impl EdgeLog {
         });
     }
 
-    /// An operation also writes this object, but only as the target of edges.
-    pub fn follows_reads(&mut self, at: Occurrence, object: u64) {
-        let Some(object) = self.index.get(&object).map(|index| &mut self.objects[*index as usize]) else {
+    /// Notes an operation that can be the target of edges, but no source.
+    pub fn follows(&mut self, at: Occurrence, touch: Touch) {
+        let Some(object) = self.index.get(&touch.object).map(|index| &mut self.objects[*index as usize]) else {
             return;
         };
-        for read in object.reads.iter().flatten().filter(|read| read.thread != at.thread) {
-            self.edges.add(read, &at);
+        let sources = object.reads.iter().filter(|_| touch.writes).chain([&object.write]);
+        for source in sources.flatten().filter(|source| source.thread != at.thread) {
+            self.edges.add(source, &at);
         }
-        object.record(at, true);
-        object.write = None;
+        object.record(at, touch.writes);
+        match touch.writes {
+            true => object.write = None,
+            false => object.reads[0] = None,
+        }
     }
 
     /// The runtime has made this many operations without reporting them.

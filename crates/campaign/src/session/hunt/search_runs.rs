@@ -4,6 +4,7 @@ mod plans;
 
 use super::findings::Findings;
 use super::subject::Subject;
+use crate::findings::output::announced_failures;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use crate::program::hash::Fnv;
@@ -101,8 +102,11 @@ impl<'a> SearchRuns<'a> {
             Item::StaleReads { .. } => &findings.weak.examined,
             _ => &none,
         };
-        let is_new = |records: &Records| {
-            has_sightings(records) || records.suspicions.iter().flatten().any(|one| !flagged.contains(one))
+        let baseline = &subject.baseline.run;
+        let is_new = |run: &Run| {
+            has_sightings(&run.records)
+                || run.records.suspicions.iter().flatten().any(|one| !flagged.contains(one))
+                || announced_failures(run) > announced_failures(baseline)
         };
         let done = executor.map(
             subject.options.jobs,
@@ -113,7 +117,7 @@ impl<'a> SearchRuns<'a> {
                 let make = || run(executor.charging(&account), item, &plan, examined);
                 let done = match recalled.map_or_else(make, |result: Uneventful| Ok(Done::Recalled(result.into()))) {
                     // Nothing that a run has shown is lost. To finish it belongs to the proof.
-                    Err(RunError::Cut(records)) if is_new(&records) => make(),
+                    Err(RunError::Cut(run)) if is_new(&run) => make(),
                     Err(RunError::Cut(_)) => Ok(Done::Cut),
                     done => done,
                 };

@@ -43,10 +43,6 @@ pub(super) fn checked(
     let Some((difference, fresh)) = repeat()?.and_then(|fresh| Some((run.difference(&fresh)?, fresh))) else {
         return Ok(run);
     };
-    // A lock in a dead frame holds what the runtime has left there. Such a run is not clean, and its finding is repeated anyway.
-    if [&run, &fresh].iter().any(|run| !run.records.misuses.is_empty()) {
-        return Ok(if run.records.misuses.is_empty() { fresh } else { run });
-    }
     // A program that depends on its process id or on real time differs between fresh processes too.
     for _ in 0..CONFIRMATIONS {
         if repeat()?.is_none_or(|again| again.difference(&fresh).is_some()) {

@@ -123,7 +123,8 @@ impl Scheduler {
         if !may_be_quiet || !self.has_quiet_point(t) {
             return false;
         }
-        let touch = Touch::of(next).filter(|_| search::observes() && !self.is_quiet_alone());
+        let is_observed = |touch: &Touch| !self.is_quiet_alone() || search::may_follow_ended_thread(t, *touch);
+        let touch = Touch::of(next).filter(|touch| search::observes() && is_observed(touch));
         if touch.is_some_and(|touch| !search::is_hot(t, next, touch)) {
             return false;
         }
