@@ -45,7 +45,8 @@ impl Run {
             return compare("misuses", &dead, &other_dead);
         }
         // An id with more digits, such as a thread's in a Rust panic, takes more iterations to print.
-        let prints_more = self.stdout.kept.len() != other.stdout.kept.len() || self.stderr.kept.len() != other.stderr.kept.len();
+        let prints_more =
+            self.stdout.kept.len() != other.stdout.kept.len() || self.stderr.kept.len() != other.stderr.kept.len();
         fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records, !prints_more))
     }
 }

@@ -268,10 +268,17 @@ impl<'a> Race<'a> {
         let (Some(end), Some(block)) = (self.end_of_lifetime(), &failure.freed) else {
             return false;
         };
-        let mut users = self.sides.iter().map(|side| &side.frames[0]).filter(|frame| *frame != end);
+        let mut users = self
+            .sides
+            .iter()
+            .map(|side| &side.frames[0])
+            .filter(|frame| *frame != end);
         let freeing = block.freed.iter().flat_map(|place| &place.stack);
         // A function that starts a thread or a test is in most stacks, so only the `free` and its caller count.
-        freeing.filter(|frame| !frame.of_system()).take(2).any(|frame| function(frame) == function(end))
+        freeing
+            .filter(|frame| !frame.of_system())
+            .take(2)
+            .any(|frame| function(frame) == function(end))
             && users.any(|user| block.used.stack.iter().any(|frame| is_same_line(frame, user)))
     }
 
@@ -329,7 +336,9 @@ fn is_fault_of(crash: &Finding, freed_use: &Finding) -> bool {
     let used = freed_use.freed.as_ref().and_then(|block| user_frame(&block.used.stack));
     crash.freed.is_none()
         && crash.harm.as_ref().is_some_and(|harm| harm.kind == HarmKind::Signal)
-        && [end, other_end].iter().all(|end| end.zip(used).is_some_and(|(a, b)| is_same_place(a, b)))
+        && [end, other_end]
+            .iter()
+            .all(|end| end.zip(used).is_some_and(|(a, b)| is_same_place(a, b)))
 }
 
 /// Disjoint sets of entries. Two anchored sets cannot be joined.

@@ -260,7 +260,11 @@ impl EdgeLog {
 
     /// Notes an operation that can be the target of edges, but no source.
     pub fn follows(&mut self, at: Occurrence, touch: Touch) {
-        let Some(object) = self.index.get(&touch.object).map(|index| &mut self.objects[*index as usize]) else {
+        let Some(object) = self
+            .index
+            .get(&touch.object)
+            .map(|index| &mut self.objects[*index as usize])
+        else {
             return;
         };
         let sources = object.reads.iter().filter(|_| touch.writes).chain([&object.write]);

@@ -105,7 +105,12 @@ impl<'a> SearchRuns<'a> {
         let baseline = &subject.baseline.run;
         let is_new = |run: &Run| {
             has_sightings(&run.records)
-                || run.records.suspicions.iter().flatten().any(|one| !flagged.contains(one))
+                || run
+                    .records
+                    .suspicions
+                    .iter()
+                    .flatten()
+                    .any(|one| !flagged.contains(one))
                 || announced_failures(run) > announced_failures(baseline)
         };
         let done = executor.map(
