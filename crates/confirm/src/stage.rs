@@ -353,7 +353,7 @@ impl Stage {
             Some(run) => Ok(Some(run)),
             // A pytest test begins only after the collection, which takes a hundred times as long.
             None if begin != Begin::Anywhere && self.program.python_test().is_none() => Ok(None),
-            None => self.by_checkpoint(given, false),
+            None => self.by_checkpoint(given, None),
         }
     }
 

@@ -24,7 +24,7 @@ struct dh_interpreter {
 
 // Returns whether the run is under control. It may be called again with more fields set.
 bool dh_python_attach(const struct dh_interpreter *);
-// Runs are forked here. Copies the node id of the run's test, and returns its whole length.
+// Runs are forked in the call without capacity. Copies the node id of the run's test, and returns its whole length.
 size_t dh_python_selected_test(char *buffer, size_t capacity);
 // Whether the program has created a thread.
 bool dh_python_is_threaded(void);

@@ -25,7 +25,7 @@ static int find_code(struct dl_phdr_info *file, size_t size, void *unused) {
 static PyObject *selected_test(PyObject *module, PyObject *unused) {
     char first;
     is_collecting = false;
-    size_t len = dh_python_selected_test(&first, 1);
+    size_t len = dh_python_selected_test(&first, 0);
     PyObject *node = PyBytes_FromStringAndSize(NULL, len);
     if (node)
         dh_python_selected_test(PyBytes_AS_STRING(node), len);

@@ -14,7 +14,7 @@ pub type Cost = u64;
 pub struct Counts {
     /// Threads, main threads included.
     pub threads: u64,
-    /// Its processes, if there are several. Such a run cannot be made in place.
+    /// Its processes, if it cannot be made in place: there are several, or one asks the kernel for its threads.
     pub processes: u64,
     /// Scheduling points.
     pub steps: u64,
@@ -51,9 +51,11 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 15] = [
+        let terms: [(u64, [u64; 2]); 16] = [
             (1, [150_000, 200_000]),
-            (self.processes, [1_000_000, 1_100_000]),
+            (self.processes, [1_500_000 + 25 * self.sites; 2]),
+            // Packets leave state in the run's network, so the program is started again for each such run.
+            (work.connections.min(1), [6_000_000 + 200 * self.sites; 2]),
             (self.threads, [30_000, 40_000]),
             (self.steps, [60, 200]),
             (self.switches, [500, 1_000]),

@@ -19,4 +19,6 @@ pub struct Work {
     pub transfers: u64,
     /// The bytes that those calls read. They stand for the work of uninstrumented code, such as a compression library.
     pub read_bytes: u64,
+    /// Connections that it has opened over IP, and datagrams that it has addressed.
+    pub connections: u64,
 }

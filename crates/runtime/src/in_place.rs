@@ -214,9 +214,10 @@ impl Driver {
     ///
     /// # Safety
     /// The caller is the function that [`start`] has called, and calls this once.
-    pub unsafe fn new(directory: &'static [u8]) -> Driver {
+    pub unsafe fn new(directory: &'static [u8], is_of_checkpoint: bool) -> Driver {
         let mut driver = Driver(());
         driver.layer().descriptors.directory = directory;
+        driver.layer().snapshots.is_of_checkpoint = is_of_checkpoint;
         driver.layer().save_original();
         driver
     }

@@ -132,6 +132,14 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
     Some(if is_pytest { without_bounds(start_up) } else { start_up })
 }
 
+/// The plan that a pytest test follows from its selection to its first thread, so that its runs can share the set-up of its fixtures.
+pub fn set_up_plan(plan: &Plan) -> Option<Plan> {
+    let mut set_up = start_up_plan(plan)?;
+    set_up.values.clone_from(&plan.values);
+    (set_up.hang_yields, set_up.extension.ending) = (plan.hang_yields, plan.extension.ending);
+    Some(set_up)
+}
+
 /// The plan that a start-up follows as long as tests share it. Each test gets its own bounds afterwards.
 pub fn without_bounds(mut plan: Plan) -> Plan {
     (plan.extension.ending, plan.hang_yields) = (Default::default(), Plan::new(Mode::Schedule, Policy::Fifo).hang_yields);

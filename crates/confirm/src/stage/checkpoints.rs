@@ -10,21 +10,22 @@
 
 use super::in_place::state::Attempt;
 use super::serving::Hired;
-use super::{End, Host, Prepared, Run, RunError, Stage};
+use super::{Begin, End, Host, Prepared, Run, RunError, Stage};
 use crate::run::output::Growing;
 use crate::run::pool::idle_limit;
 use crate::run::server::Served;
-use crate::run::worker::Worker;
+use crate::run::worker::{Keys, Worker};
 use deadheat_wire::channel::HEADER_SIZE;
 use deadheat_wire::plan::Plan;
-use deadheat_wire::server::{CHECKPOINT_MAGIC, NOTE_FILE, SOCKET_FILE, start_up_plan};
+use deadheat_wire::server::{CHECKPOINT_MAGIC, NOTE_FILE, SOCKET_FILE, set_up_plan, start_up_plan};
 use deadheat_wire::worker::answer;
 use std::collections::VecDeque;
 use std::fs::File;
-use std::hash::{DefaultHasher, Hasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixListener;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
@@ -176,7 +177,7 @@ impl Stage {
     }
 
     /// Makes the run from a checkpoint, in place or in a fork; `None` if it is to be started in another way.
-    pub(super) fn by_checkpoint(&self, plan: &Plan, is_in_place: bool) -> Result<Option<Run>, RunError> {
+    pub(super) fn by_checkpoint(&self, plan: &Plan, in_place: Option<Begin>) -> Result<Option<Run>, RunError> {
         let may_pay = self.checkpoints.may_pay();
         let modules = self.modules.lock().map_or(0, |modules| modules.len());
         let Some(key) = may_pay.then(|| start_up_plan(plan)).flatten().zip(Some(modules)) else {
@@ -187,13 +188,13 @@ impl Stage {
         };
         let mut checkpoint = idle.or_else(|| self.checkpoint(&key).ok());
         let mut may_have_changed = true;
-        let run = checkpoint.as_mut().map_or(Ok(None), |from| match is_in_place {
-            true => self.by_own_worker(from, plan).map(|attempt| {
+        let run = checkpoint.as_mut().map_or(Ok(None), |from| match in_place {
+            Some(begin) => self.by_own_worker(from, plan, begin).map(|attempt| {
                 may_have_changed = attempt.has(answer::OUTSIDE) || self.options.oracle.check.is_some();
                 from.worker.take_if(|_| attempt.has(answer::SPENT));
                 attempt.run
             }),
-            false => self.fork(from, plan),
+            None => self.fork(from, plan),
         });
         match (&run, &checkpoint) {
             (Ok(Some(run)), Some(checkpoint)) => {
@@ -205,7 +206,7 @@ impl Stage {
                     pool.recent.truncate(REMEMBERED);
                 }
             }
-            (Ok(None), Some(_)) if is_in_place => {}
+            (Ok(None), Some(_)) if in_place.is_some() => {}
             _ => self.checkpoints.close(),
         }
         let is_usable = |checkpoint: &mut Checkpoint| {
@@ -261,7 +262,7 @@ impl Stage {
     }
 
     /// Has the checkpoint's worker make a run.
-    fn by_own_worker(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Attempt, RunError> {
+    fn by_own_worker(&self, checkpoint: &mut Checkpoint, plan: &Plan, begin: Begin) -> Result<Attempt, RunError> {
         let Some(Hired { server, place, .. }) = &checkpoint.hired else {
             return Ok(self.failed_attempt());
         };
@@ -270,14 +271,20 @@ impl Stage {
             .worker
             .take()
             .or_else(|| self.new_worker(server, place, &[]).ok());
-        match checkpoint
-            .worker
-            .as_mut()
-            .map(|worker| (self.ask_worker(worker, plan, Default::default()), worker))
-        {
-            Some((Ok(()), worker)) => self.await_worker(worker, place, plan),
-            _ => Ok(self.failed_attempt()),
-        }
+        let has_start_up = &self.serving.in_place.has_start_up;
+        let shares_set_up =
+            self.program.python_test().is_some() && begin == Begin::Anywhere && has_start_up.load(Relaxed);
+        let own = set_up_plan(plan).filter(|_| shares_set_up).map_or(0, |set_up| {
+            let hasher = BuildHasherDefault::<DefaultHasher>::new();
+            hasher.hash_one((set_up.encode(), self.number)).max(1)
+        });
+        let asked = checkpoint.worker.as_mut();
+        let attempt = match asked.map(|worker| (self.ask_worker(worker, plan, Keys { own, shared: 0 }), worker)) {
+            Some((Ok(()), worker)) => self.await_worker(worker, place, plan)?,
+            _ => self.failed_attempt(),
+        };
+        has_start_up.fetch_and(!attempt.has(answer::NO_START_UP | answer::NO_SNAPSHOT), Relaxed);
+        Ok(attempt)
     }
 
     /// Has the checkpoint fork a run; `None` if it died.

@@ -56,7 +56,7 @@ impl Stage {
         let needs_checkpoint = || (is_pytest || lacks_snapshot) && self.checkpoints.may_pay();
         let mut run = None;
         if self.may_run_in_place(plan, begin) && needs_checkpoint() {
-            run = self.by_checkpoint(plan, true)?;
+            run = self.by_checkpoint(plan, Some(begin))?;
         }
         if run.is_none() && self.may_run_in_place(plan, begin) && !needs_checkpoint() {
             run = self.by_servers_worker(plan, begin)?;
@@ -67,7 +67,7 @@ impl Stage {
             (None, _) => "in another process".into(),
         });
         let repeat = || match is_pytest && needs_checkpoint() {
-            true => self.by_checkpoint(plan, false),
+            true => self.by_checkpoint(plan, None),
             false => self.by_server(plan),
         };
         run.map(|run| checking::checked(run, &self.serving.in_place.has_failed, repeat))

@@ -187,6 +187,12 @@ fn further_runs_of_a_test_are_made_in_place() {
         "test_letters.py",
         include_str!("../../../../examples/python/test_letters.py"),
     );
+    // Runs share the set-up of a fixture, and each must find it as it was then.
+    let fixture = "    seen = []\n    yield\n    seen.append(1)\n    assert seen == [1]\n";
+    place.write(
+        "conftest.py",
+        &format!("import pytest\n@pytest.fixture(autouse=True)\ndef fresh():\n{fixture}"),
+    );
     let test = [
         "test",
         "--pytest",

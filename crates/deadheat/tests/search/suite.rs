@@ -355,3 +355,23 @@ fn tests_of_a_build_system_print_no_backtraces() {
     let output = command.env("RUST_BACKTRACE", "1").output().unwrap();
     assert!(output.status.success(), "{output:?}");
 }
+
+#[test]
+fn a_test_whose_runs_need_a_new_network_or_a_new_process_pays_for_that() {
+    let spent = |name: &str, code: &str| {
+        let source = SOURCE.replace("pthread_t a, b;", &format!("pthread_t a, b; {code};"));
+        let place = project_of(
+            name,
+            &format!("#include <arpa/inet.h>\n#include <stdio.h>\n{source}"),
+            false,
+        );
+        let report = test(&place, &["--filter", "t3"]);
+        let price = report["stats"]["price"]["spent_seconds"].as_f64().unwrap();
+        price / report["tests"][0]["runs"].as_f64().unwrap()
+    };
+    let connect = "struct sockaddr_in to = {AF_INET, htons(9), {htonl(INADDR_LOOPBACK)}};
+        connect(socket(AF_INET, SOCK_DGRAM, 0), (void *)&to, sizeof to)";
+    let plain = spent("search-cost-plain", "");
+    assert!(spent("search-cost-network", connect) > 4.0 * plain);
+    assert!(spent("search-cost-status", r#"fopen("/proc/self/status", "r")"#) > 2.0 * plain);
+}

@@ -12,6 +12,7 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
     range_bytes: 0,
     transfers: 0,
     read_bytes: 0,
+    connections: 0,
 });
 
 static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
@@ -85,6 +86,11 @@ pub fn transfer(read: isize) {
         work.transfers += 1;
         work.read_bytes += read.max(0) as u64;
     });
+}
+
+/// An IP socket is connected, or sends to an address.
+pub fn connection() {
+    count(|work| work.connections += 1);
 }
 
 /// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.

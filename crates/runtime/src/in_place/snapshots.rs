@@ -13,6 +13,8 @@ use core::arch::asm;
 /// All snapshots of one sort are dropped when there are this many, or when they hold this many bytes.
 const MAX_SNAPSHOTS: usize = 32;
 const MAX_BYTES: u64 = 128 << 20;
+/// The limit in the worker of a checkpoint. There is one for each kind of run, and each keeps the set-ups of recent pytest tests.
+const MAX_CHECKPOINT_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Copy)]
 struct Snapshot {
@@ -32,6 +34,7 @@ struct Snapshot {
 pub struct Snapshots {
     /// The index of the one that was restored or taken last.
     restored: usize,
+    pub is_of_checkpoint: bool,
     first_pool: Pool,
     shared_pool: Pool,
     pool: Pool,
@@ -49,7 +52,12 @@ impl Snapshots {
     fn make_room(&mut self, is_shared: bool) {
         let count = self.all.iter().filter(|one| one.is_shared == is_shared).count();
         let bytes = if is_shared { &self.shared_pool } else { &self.pool }.size();
-        if count < MAX_SNAPSHOTS && bytes <= MAX_BYTES {
+        let max_bytes = if self.is_of_checkpoint {
+            MAX_CHECKPOINT_BYTES
+        } else {
+            MAX_BYTES
+        };
+        if count < MAX_SNAPSHOTS && bytes <= max_bytes {
             return;
         }
         let parent = self.all[self.restored].key;

@@ -39,7 +39,10 @@ hook! {
         true
     }
     fn dh_python_selected_test(t; buffer: *mut u8, capacity: usize) -> usize {
-        crate::events::before_request(t);
+        // The launcher asks for the length first.
+        if capacity == 0 {
+            crate::events::before_request(t);
+        }
         let Some(plan) = settings::plan() else { return 0 };
         // The tests of a suite share the start-up, so none of them is charged for it.
         crate::base::work::reset();

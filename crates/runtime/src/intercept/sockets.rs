@@ -67,6 +67,7 @@ unsafe fn send_to(
     to_len: u32,
 ) -> isize {
     connections::used(fd, flags);
+    count_connection(fd, to);
     // SAFETY: the caller's data, from an offset within it.
     let call = |at: usize, n: usize| unsafe { sys!(libc::SYS_sendto, fd, data.byte_add(at), n, flags, to, to_len) };
     if flags & libc::MSG_DONTWAIT != 0 {
@@ -80,9 +81,16 @@ unsafe fn send_to(
     writes(t, fd, len, len > 4096 && stream(fd), call)
 }
 
+fn count_connection(fd: c_int, address: *const c_void) {
+    if !address.is_null() && crate::os::inside::is_internet(fd) {
+        crate::base::work::connection();
+    }
+}
+
 /// Connects without blocking, then waits for the answer.
 unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) -> c_int {
     connections::connects();
+    count_connection(fd, address);
     point(Operation::External);
     // Not yet connected, so its edge is the one that `accept` on a listening socket takes.
     tells(t, fd);

@@ -134,7 +134,7 @@ pub fn own_network() -> bool {
 }
 
 /// Whether this is a socket of IP. The three first descriptors are the tool's.
-fn is_internet(fd: i32) -> bool {
+pub fn is_internet(fd: i32) -> bool {
     let (mut domain, mut size) = (0i32, 4u32);
     // SAFETY: a buffer of the size that is said.
     let failed = unsafe {

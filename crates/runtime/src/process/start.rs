@@ -29,7 +29,7 @@ use deadheat_wire::plan;
 use deadheat_wire::plan::{Plan, PlanError};
 #[cfg(not(test))]
 use deadheat_wire::record::{Notice, Record};
-use deadheat_wire::server::{start_up_plan, without_bounds};
+use deadheat_wire::server::{set_up_plan, start_up_plan, without_bounds};
 use libc::{c_char, c_int};
 
 #[unsafe(link_section = ".preinit_array")]
@@ -119,7 +119,9 @@ fn read_plan(path: &[u8]) -> Plan {
     }
     match Plan::decode(served.unwrap_or(&bytes)) {
         Ok(plan) if super::arguments::are_hidden() => start_up_plan(&plan).map_or(plan, without_bounds),
-        Ok(plan) => worker::awaits_snapshot().then(|| start_up_plan(&plan)).flatten().unwrap_or(plan),
+        Ok(plan) if !worker::awaits_snapshot() => plan,
+        Ok(plan) if crate::base::python::is_on() => set_up_plan(&plan).unwrap_or(plan),
+        Ok(plan) => start_up_plan(&plan).unwrap_or(plan),
         Err(PlanError::Version(tools)) => refuse(&format!(
             "the program was built by another version of deadheat (layout {}, the tool's is {tools}): build it again",
             deadheat_wire::VERSION

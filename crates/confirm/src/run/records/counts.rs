@@ -2,6 +2,7 @@
 
 use super::Records;
 use deadheat_model::cost::Counts;
+use deadheat_wire::usage::Use;
 
 impl Records {
     /// What the run is charged.
@@ -15,7 +16,7 @@ impl Records {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
             processes: Some((self.processes.len() + self.helpers.len()) as u64)
-                .filter(|count| *count > 1)
+                .filter(|count| *count > 1 || self.used.iter().any(|used| shows_threads(used)))
                 .unwrap_or(0),
             ..Counts::default()
         };
@@ -36,7 +37,14 @@ impl Records {
             total.range_bytes = total.range_bytes.saturating_add(work.range_bytes);
             total.transfers += work.transfers;
             total.read_bytes += work.read_bytes;
+            total.connections += work.connections;
         }
         counts
     }
+}
+
+/// Whether it is a file in which a process sees its kernel threads.
+fn shows_threads(used: &Use) -> bool {
+    let is_shown = |name: &[u8]| name.starts_with(b"stat") || name.starts_with(b"task");
+    matches!(used, Use::File(_, path) if path.strip_prefix(b"/proc/self/").is_some_and(is_shown))
 }

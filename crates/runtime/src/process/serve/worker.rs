@@ -156,7 +156,7 @@ fn reply(flags: u32, result: u64) {
 
 extern "C" fn drive(setup: &mut Setup) -> ! {
     // SAFETY: this is the driver's function.
-    let mut driver = unsafe { Driver::new(setup.directory) };
+    let mut driver = unsafe { Driver::new(setup.directory, setup.command.is_none()) };
     // SAFETY: a copy outside the restored memory. The original is never used again.
     let mut setup = unsafe { core::ptr::read(setup) };
     reply(if driver.can_restore() { 0 } else { answer::NO_SNAPSHOT }, 0);
