@@ -33,8 +33,6 @@ pub struct Observer {
     pub running: Cell<ThreadId>,
     /// Unordered pairs of target accesses are looked for.
     pub unordered: Cell<bool>,
-    /// Threads that were created and not joined yet.
-    pub unjoined: Cell<u32>,
 }
 
 pub static OBSERVER: Shared<Observer> = Shared(Observer {
@@ -43,7 +41,6 @@ pub static OBSERVER: Shared<Observer> = Shared(Observer {
     cache: Held::new([(ObjectKind::Mutex, 0, LockId(0)); CACHE]),
     running: Cell::new(ThreadId::MAIN),
     unordered: Cell::new(false),
-    unjoined: Cell::new(0),
 });
 
 /// The clocks, if this run keeps any.

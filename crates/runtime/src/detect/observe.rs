@@ -200,7 +200,7 @@ pub fn finish() {
 
 /// In the child of a fork: only `t` lives on.
 pub fn forked(t: ThreadId) {
-    OBSERVER.unjoined.set(0);
+    crate::thread::table::all().unjoined.set(0);
     unordered::forked(t);
     crate::detect::single_run::forked();
     crate::detect::hazards::forked();
@@ -210,7 +210,7 @@ pub fn forked(t: ThreadId) {
 /// `parent` has created `child`.
 pub fn thread_created(parent: ThreadId, child: ThreadId) {
     meeting::event(parent);
-    OBSERVER.unjoined.update(|old| old + 1);
+    crate::thread::table::all().unjoined.update(|old| old + 1);
     change_clocks(parent, |clocks| {
         granules::not_alone();
         clocks.created(parent, child);
@@ -245,15 +245,16 @@ pub fn thread_ended(t: ThreadId) {
 pub fn thread_joined(t: ThreadId, child: ThreadId) {
     meeting::event(t);
     let observer = &*OBSERVER;
-    observer.unjoined.set(observer.unjoined.get().saturating_sub(1));
+    let unjoined = &crate::thread::table::all().unjoined;
+    unjoined.set(unjoined.get().saturating_sub(1));
     change_clocks(t, |clocks| {
         clocks.joined(t, child);
-        if observer.unjoined.get() == 0 {
+        if unjoined.get() == 0 {
             clocks.all_joined();
         }
         match observer.purpose.get() {
-            Purpose::Granules if observer.unjoined.get() == 0 => granules::alone_again(),
-            Purpose::Functions if observer.unjoined.get() == 0 => site::reached::alone_again(),
+            Purpose::Granules if unjoined.get() == 0 => granules::alone_again(),
+            Purpose::Functions if unjoined.get() == 0 => site::reached::alone_again(),
             _ => {}
         }
     });

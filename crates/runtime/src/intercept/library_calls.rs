@@ -4,7 +4,6 @@
 //! is on no list ends the enumeration. This happens only if the plan asks for it, and only while other threads exist.
 
 use crate::base::held::Held;
-use crate::detect::clocks::OBSERVER;
 use crate::sched::token::point;
 use crate::systematic;
 use crate::thread::Thread;
@@ -131,7 +130,7 @@ pub fn enter(t: &Thread, symbol: &str) {
 #[cold]
 fn schedule(t: &Thread, symbol: &str) {
     // A thread that has ended could still be running in another execution, unless it was joined.
-    if OBSERVER.unjoined.get() == 0 {
+    if crate::thread::table::all().unjoined.get() == 0 {
         return;
     }
     let missed = EFFECTS.borrow().as_ref().and_then(|effects| effects.missed);

@@ -2,7 +2,6 @@
 
 use crate::base::held::{Held, Shared};
 use crate::base::report;
-use crate::detect::clocks::OBSERVER;
 use crate::events;
 use crate::memory::stacks;
 use crate::sched::state;
@@ -100,7 +99,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
 /// Whether an operation of the last live thread can end an edge. After all joins it could not have come first.
 #[inline(always)]
 pub fn may_follow_ended_thread(t: &Thread, touch: Touch) -> bool {
-    OBSERVER.unjoined.get() > 0 && follows_cold(t, touch)
+    table::all().unjoined.get() > 0 && follows_cold(t, touch)
 }
 
 /// What such an operation touches, and its location.

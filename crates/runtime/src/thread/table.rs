@@ -20,6 +20,8 @@ pub struct Threads {
     /// Those that have not ended, ascending.
     live: Held<Vec<&'static Thread>>,
     by_pthread: Held<HashMap<u64, u32, FixedState>>,
+    /// Threads that were created and not joined yet.
+    pub unjoined: Cell<u32>,
 }
 
 impl Threads {
@@ -29,6 +31,7 @@ impl Threads {
             all: Held::new(Vec::new()),
             live: Held::new(Vec::new()),
             by_pthread: Held::new(HashMap::with_hasher(FixedState)),
+            unjoined: Cell::new(0),
         }
     }
 
