@@ -24,6 +24,7 @@ pub mod scenario;
 pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;
+pub mod user_cache;
 pub(crate) mod watch;
 pub(crate) mod worker;
 pub(crate) mod working_copy;

@@ -91,6 +91,8 @@ pub struct HappensBefore {
     pub(crate) histories: Option<Histories>,
     /// What unseen code may have released, to any location.
     pub(crate) unseen: Option<Release>,
+    /// What threads had done when they were last in a prebuilt library.
+    libraries: Release,
 }
 
 impl HappensBefore {
@@ -113,6 +115,7 @@ impl HappensBefore {
             follows_reads: false,
             histories: None,
             unseen: None,
+            libraries: Release::default(),
         };
         hb.ensure(ThreadId::MAIN);
         hb
@@ -196,6 +199,15 @@ impl HappensBefore {
         self.acquire_all(thread);
         self.unseen.get_or_insert_default().add(&self.threads[thread.index()], thread, true);
         self.advance(thread, true);
+    }
+
+    /// The thread is in a prebuilt library, which may order it after all that were in one before. Like a lock, that gives no hybrid edge.
+    pub fn passed_library(&mut self, thread: ThreadId) {
+        self.ensure(thread);
+        let own = &mut self.threads[thread.index()];
+        own.learn(&self.libraries.clocks, self.libraries.owner, false, &mut self.versions, &mut self.changes);
+        self.libraries.add(own, thread, false);
+        self.advance(thread, false);
     }
 
     /// The thread makes an acquire load of a location that unseen code may have written.

@@ -51,7 +51,7 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 16] = [
+        let terms: [(u64, [u64; 2]); 17] = [
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
             // Packets leave state in the run's network, so the program is started again for each such run.
@@ -69,6 +69,7 @@ impl Counts {
             (work.range_bytes / 16, [1, 3]),
             (work.transfers, [2_000, 2_000]),
             (work.read_bytes, [60, 60]),
+            (work.traps, [40_000, 40_000]),
         ];
         let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
         products.into_iter().fold(0, u64::saturating_add) / 1000

@@ -21,4 +21,6 @@ pub struct Work {
     pub read_bytes: u64,
     /// Connections that it has opened over IP, and datagrams that it has addressed.
     pub connections: u64,
+    /// The traps of unseen code that it has hit. Each takes a signal, and changes the protection of a whole library twice.
+    pub traps: u64,
 }

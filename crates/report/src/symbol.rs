@@ -4,6 +4,7 @@
 //! shown by its module and offset). Files are read when first asked for; every answer is kept.
 
 mod dwarf;
+mod imports;
 mod library_types;
 mod python;
 mod stack_variable;
@@ -13,6 +14,7 @@ mod variables;
 
 use crate::finding::{Frame, SourceName};
 use addr2line::Loader;
+use imports::Imports;
 use object::{Object, ObjectSegment};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -28,6 +30,7 @@ struct Module {
     extent: Range<u64>,
     loader: Option<Loader>,
     symbols: Option<Symbols>,
+    imports: Option<Imports>,
     variables: Option<Variables>,
 }
 
@@ -73,6 +76,7 @@ impl Symboliser {
                 extent,
                 loader,
                 symbols: None,
+                imports: None,
                 variables: None,
             }
         };
@@ -113,6 +117,13 @@ impl Symboliser {
         }
         self.frames.insert((address, is_return), found.clone());
         found
+    }
+
+    /// The imported function that the call with this return address calls.
+    pub fn imported_callee(&mut self, address: u64) -> Option<String> {
+        let module = self.modules.iter_mut().find(|m| m.extent.contains(&address.wrapping_sub(m.bias)))?;
+        let imports = module.imports.get_or_insert_with(|| Imports::read(&module.path));
+        imports.called_before(address - module.bias).map(demangle)
     }
 
     /// The static variable at an address.

@@ -9,6 +9,7 @@ pub mod held;
 pub mod images;
 pub mod loaded_file;
 pub mod maps;
+pub mod near;
 pub mod not_modelled;
 pub mod objects;
 pub mod processor;

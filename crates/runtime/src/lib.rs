@@ -8,6 +8,7 @@
 //! - [`concolic`]: expressions over the input, in a program's symbolic flavour;
 //! - [`direct`], [`systematic`], [`detect`], [`site`]: directed runs, scripted runs, detection, and the instrumented statements that they use;
 //! - [`os`], [`sched`]: time, descriptors, signals and processes; scheduling points, waits and switches;
+//! - [`prebuilt`]: the rewriting of libraries that deadheat did not build;
 //! - [`memory`]: heap blocks, stacks and mappings;
 //! - [`events`]: what the layers below the observers announce;
 //! - [`in_place`]: the emulated kernel of runs in place, and their snapshots;
@@ -38,6 +39,7 @@ mod in_place;
 mod intercept;
 mod memory;
 mod os;
+mod prebuilt;
 mod process;
 mod sched;
 mod site;

@@ -116,6 +116,8 @@ pub struct Thread {
     pub spent: Cell<i64>,
     /// It gives way in a loop that polls and computes ([`crate::detect::spin`]).
     pub computes: Cell<bool>,
+    /// How long it has polled in prebuilt libraries since it last gave way there.
+    pub polls: Cell<u32>,
     /// Clock reads, or failed tries, in a row.
     pub idle_calls: Cell<u32>,
     /// Sleeps in a row that were shorter than the kernel's timer slack.
@@ -212,6 +214,7 @@ impl Thread {
             since: Cell::new(0),
             spent: Cell::new(0),
             computes: Cell::new(false),
+            polls: Cell::new(0),
             idle_calls: Cell::new(0),
             short_sleeps: Cell::new(0),
             frame: Cell::new(Frame::default()),

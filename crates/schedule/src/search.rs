@@ -29,6 +29,8 @@ const MAX_SLICES: usize = 1 << 18;
 const FORKS: u64 = u64::MAX - 1;
 /// Turns the address of a lock into an imaginary object that each try-lock of it writes and each unlock reads.
 const TRIES: u64 = 1 << 63;
+/// Turns an address into an imaginary object that each call of a prebuilt library with that argument writes.
+const LIBRARY_CALLS: u64 = 1 << 62;
 
 /// The operation that a thread has reached and not executed yet.
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +86,7 @@ pub struct Search {
     /// The lock that the next operation tries.
     tried: Option<u64>,
     has_only_call_edges: bool,
-    /// What the next operation does, if it is a `fork` or a call of the C library.
+    /// What the next operation does, if it is a `fork` or a call of a library.
     announced: Option<Touch>,
 }
 
@@ -146,6 +148,12 @@ impl Search {
     /// The running thread is about to reach a call that reads or writes this part of the C library's state.
     pub fn reaches_call(&mut self, object: u64, writes: bool) {
         self.announced = Some(Touch { object, writes });
+    }
+
+    /// The running thread is about to call a prebuilt library, which may change what this address stands for.
+    pub fn reaches_library(&mut self, address: u64) {
+        let object = address | LIBRARY_CALLS;
+        self.announced = (!self.has_only_call_edges).then_some(Touch { object, writes: true });
     }
 
     /// Whether the run departs from its base policy, and so may have to wake sleeping threads.
@@ -386,7 +394,7 @@ impl Search {
     fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         let (touch, tried) = match self.has_fork_edges || self.has_try_lock_edges || self.has_only_call_edges {
             true => (self.special_touch(next), self.tried.take()),
-            false => (Touch::of(next), None),
+            false => (Touch::of(next).or_else(|| self.announced.take()), None),
         };
         let Some(touch) = touch.filter(|_| self.observes) else {
             return;

@@ -324,7 +324,7 @@ pub struct Started {
     pub program: String,
     /// Whether address randomisation is off, so that addresses repeat.
     pub fixed_addresses: bool,
-    /// Shared libraries without sites whose synchronisation would be unseen (not libc and its kin).
+    /// Shared libraries without sites whose synchronisation would be unseen (not libc and its kin), apart from those that report [`Notice::EnteredUnseen`].
     pub opaque_libraries: Vec<String>,
 }
 
@@ -618,7 +618,7 @@ pub enum Notice {
         /// Why, and what to do.
         why: String,
     },
-    /// A thread executed code that may synchronise unseen, in a run that proves unordered races.
+    /// A thread executed code that may synchronise unseen, in a run that proves unordered races. Every run tells it of a rewritten library.
     EnteredUnseen(UnseenPlace),
     /// From here on, the lack of an order proves nothing and no load is stale.
     OrderUnknown {

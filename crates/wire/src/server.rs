@@ -145,3 +145,8 @@ pub fn without_bounds(mut plan: Plan) -> Plan {
     (plan.extension.ending, plan.hang_yields) = (Default::default(), Plan::new(Mode::Schedule, Policy::Fifo).hang_yields);
     plan
 }
+
+/// The directory, beside those of the runs, in which runs store the places to rewrite in each prebuilt library.
+pub const NEW_LIBRARIES: &str = "libraries";
+/// The same for those that earlier commands have stored.
+pub const KNOWN_LIBRARIES: &str = "known-libraries";

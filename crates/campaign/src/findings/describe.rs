@@ -176,8 +176,13 @@ impl<'n> Described<'n> {
 
     /// A stack in names. The first address is a site's own or a return address like the others.
     pub fn stack(&mut self, stack: &[u64], of_site: bool) -> Vec<Frame> {
-        let mut frames = Vec::new();
+        let mut frames: Vec<Frame> = Vec::new();
         for (n, address) in stack.iter().enumerate() {
+            if let Some(callee) = frames.last_mut().filter(|frame| deadheat_report::symbol::unnamed(frame))
+                && let Some(name) = self.symbols.imported_callee(*address)
+            {
+                callee.function = name;
+            }
             match self.context.labels.get(address) {
                 Some(label) => frames.extend(python::frame(label)),
                 None => frames.extend(self.symbols.frames(*address, n > 0 || !of_site)),

@@ -36,10 +36,11 @@ macro_rules! fields {
 impl Run {
     /// What differs between the ends and the records of two runs, apart from times and ids.
     pub fn difference(&self, other: &Run) -> Option<Difference> {
-        // An object in a dead frame holds what the runtime has left there, so the runs need only agree on its first use.
+        // An object in a dead frame holds what the runtime has left there, so the runs need only agree on where it is first used.
         let [dead, other_dead] = [self, other].map(|run| {
             let mut misuses = run.records.misuses.iter();
-            misuses.find(|misuse| misuse.kind == MisuseKind::UseAfterReturn)
+            let first = misuses.find(|misuse| misuse.kind == MisuseKind::UseAfterReturn);
+            first.map(|misuse| (misuse.thread, &misuse.stack))
         });
         if dead.or(other_dead).is_some() {
             return compare("misuses", &dead, &other_dead);

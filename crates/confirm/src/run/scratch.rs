@@ -86,6 +86,8 @@ impl Scratch {
         owner.try_lock()?;
         // Under its name it is locked from the first.
         std::fs::rename(root.join("new"), root.join(OWNER))?;
+        // Without the cache, runs only start more slowly.
+        let _ = super::user_cache::offer_libraries(&root);
         Ok(Scratch {
             _janitor: Janitor::of(&root),
             root,
@@ -177,6 +179,7 @@ fn clear(base: &Path) {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
+        let _ = super::user_cache::keep_libraries(&self.root);
         let _ = std::fs::remove_dir_all(&self.root);
     }
 }

@@ -5,14 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// `$DEADHEAT_CACHE`, else a folder in the user's cache directory.
-pub fn directory() -> io::Result<PathBuf> {
-    let set = |name: &str| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
-    let directory = set("DEADHEAT_CACHE")
-        .or_else(|| set("XDG_CACHE_HOME").map(|d| d.join("deadheat")))
-        .or_else(|| set("HOME").map(|d| d.join(".cache/deadheat")));
-    std::path::absolute(directory.ok_or_else(|| io::Error::other("no directory for a cache: set DEADHEAT_CACHE"))?)
-}
+pub use deadheat_campaign::confirm::user_cache::directory;
 
 /// The entry of this kind for `key`. If it is missing, `make` fills it while other processes wait.
 pub fn entry(kind: &str, key: impl Hash, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<PathBuf> {

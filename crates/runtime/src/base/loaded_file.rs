@@ -92,6 +92,33 @@ impl LoadedFile {
         self.segments(libc::PT_LOAD).any(|segment| segment.contains(&address))
     }
 
+    /// Whether the address lies in one of its executable segments.
+    pub fn is_code(&self, address: u64) -> bool {
+        let holds = |header: &Elf64_Phdr| address.wrapping_sub(self.bias + header.p_vaddr) < header.p_memsz;
+        let mut code = self.headers.iter().filter(|header| header.p_flags & libc::PF_X != 0);
+        code.any(|header| header.p_type == libc::PT_LOAD && holds(header))
+    }
+
+    /// The id that the linker has given it.
+    pub fn build_id(&self) -> Option<&'static [u8]> {
+        const NT_GNU_BUILD_ID: u32 = 3;
+        self.segments(libc::PT_NOTE).find_map(|segment| {
+            // SAFETY: notes lie in a loaded segment.
+            let mut notes = unsafe {
+                core::slice::from_raw_parts(segment.start as *const u8, (segment.end - segment.start) as usize)
+            };
+            loop {
+                let (header, rest) = notes.split_first_chunk::<12>()?;
+                let [name, size, kind] = [0, 1, 2].map(|index| u32::from_le_bytes(header.as_chunks().0[index]));
+                let (name, rest) = rest.split_at_checked((name as usize).next_multiple_of(4))?;
+                if (name, kind) == (b"GNU\0", NT_GNU_BUILD_ID) {
+                    return rest.get(..size as usize);
+                }
+                notes = rest.get((size as usize).next_multiple_of(4)..)?;
+            }
+        })
+    }
+
     fn dynamic(&self, tag: u64) -> Option<u64> {
         let entries = self.segments(libc::PT_DYNAMIC).next()?.step_by(16);
         // SAFETY: entries of the mapped dynamic section.

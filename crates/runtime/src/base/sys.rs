@@ -141,3 +141,27 @@ pub fn open_as(number: i32, first: &[u8], second: &[u8], flags: i32) -> bool {
         made >= 0
     }
 }
+
+/// Contents of a file; `path` ends in NUL.
+pub fn read_file(path: &[u8]) -> Option<alloc::vec::Vec<u8>> {
+    // SAFETY: plain file calls on our own buffer.
+    unsafe {
+        let fd = sys!(libc::SYS_open, path.as_ptr(), libc::O_RDONLY | libc::O_CLOEXEC, 0i32) as i32;
+        if fd < 0 {
+            return None;
+        }
+        let size = sys!(libc::SYS_lseek, fd, 0i64, libc::SEEK_END).max(0) as usize;
+        let mut bytes = alloc::vec![0u8; size];
+        let mut done = 0;
+        while done < size {
+            let got = sys!(libc::SYS_pread64, fd, bytes.as_mut_ptr().add(done), size - done, done);
+            if got <= 0 {
+                break;
+            }
+            done += got as usize;
+        }
+        sys!(libc::SYS_close, fd);
+        bytes.truncate(done);
+        Some(bytes)
+    }
+}

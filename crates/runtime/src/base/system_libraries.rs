@@ -41,6 +41,15 @@ const KNOWN_IN_SYSTEM: [&str; 6] = [
     "libmimalloc.so",
     "libtcmalloc_minimal.so",
 ];
+/// Libraries that the runtime models in another way, or whose code runs inside its own functions.
+const NEVER_REWRITTEN: [&str; 6] = [
+    "libomp.so",
+    "libpython",
+    "libasan",
+    "liblsan",
+    "libubsan",
+    "libclang_rt",
+];
 const SYSTEM: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
 
 /// The starts of the names of `libomp`'s functions, without `__kmpc_`, whose synchronisation its tool interface reports.
@@ -113,11 +122,46 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
                 .flat_map(|image| &image.imports)
                 .any(is_unreported_by_openmp);
         }
-        let instrumented = image.name.is_empty() || imports(image, &["dh_register_module", "__tsan_init"]);
-        !instrumented && (!is_known(image) || calls_unmodelled && file_name(image).starts_with("libc.so"))
+        !is_instrumented(image) && (!is_known(image) || calls_unmodelled && file_name(image).starts_with("libc.so"))
     };
     let opaque = images.iter().filter(is_opaque);
     opaque.map(|image| image.name.clone()).collect()
+}
+
+/// Whether it is the executable, or a library that deadheat has built.
+pub fn is_instrumented(image: &Image) -> bool {
+    image.name.is_empty()
+        || ["dh_register_module", "__tsan_init"]
+            .iter()
+            .any(|name| image.imports.contains(name))
+}
+
+/// Whether it is an uninstrumented library for which the runtime has no model.
+pub fn is_prebuilt(image: &Image) -> bool {
+    let is_left_alone = NEVER_REWRITTEN.iter().any(|name| file_name(image).starts_with(name));
+    !is_instrumented(image) && !has_known_version(image) && !is_known(image) && !is_left_alone
+}
+
+/// Those of the `opaque` libraries that do not tell when a thread enters them.
+pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
+    let silent = images
+        .iter()
+        .filter(|image| opaque.contains(&image.name) && !is_prebuilt(image));
+    silent.map(|image| image.name.clone()).collect()
+}
+
+/// Whether it is a standard library. Most calls of one only work on their arguments.
+pub fn is_language_runtime(image: &Image) -> bool {
+    ["libc++.so", "libstd-"]
+        .iter()
+        .any(|name| file_name(image).starts_with(name))
+}
+
+fn has_known_version(image: &Image) -> bool {
+    let defines = |prefix: &str| image.versions.iter().any(|version| version.starts_with(prefix));
+    KNOWN
+        .iter()
+        .any(|known| file_name(image).starts_with(known.0) && defines(known.1))
 }
 
 fn file_name(image: &Image) -> &str {
@@ -126,9 +170,8 @@ fn file_name(image: &Image) -> &str {
 
 fn is_known(image: &Image) -> bool {
     let (name, versions) = (file_name(image), &image.versions);
-    let defines = |prefix: &str| versions.iter().any(|version| version.starts_with(prefix));
     let in_system = SYSTEM.iter().any(|directory| image.name.starts_with(directory));
-    KNOWN.iter().any(|known| name.starts_with(known.0) && defines(known.1)) && !versions.iter().any(is_unchecked)
+    has_known_version(image) && !versions.iter().any(is_unchecked)
         || in_system && KNOWN_IN_SYSTEM.iter().any(|known| name.starts_with(known))
 }
 

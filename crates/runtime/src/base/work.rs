@@ -13,6 +13,7 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
     transfers: 0,
     read_bytes: 0,
     connections: 0,
+    traps: 0,
 });
 
 static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
@@ -91,6 +92,11 @@ pub fn transfer(read: isize) {
 /// An IP socket is connected, or sends to an address.
 pub fn connection() {
     count(|work| work.connections += 1);
+}
+
+/// A trap of unseen code was hit.
+pub fn trap() {
+    count(|work| work.traps += 1);
 }
 
 /// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.

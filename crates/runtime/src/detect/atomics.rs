@@ -186,6 +186,14 @@ pub fn library_store(t: ThreadId, address: u64, size: u32) {
     });
 }
 
+/// A prebuilt library makes this operation. It orders threads, but is no access that could race.
+pub fn by_library(t: ThreadId, event: AtomicEvent) {
+    change_clocks(t, |clocks| match OBSERVER.purpose.get() {
+        Purpose::Functions => clocks.atomic_waited(t, event, false),
+        _ => clocks.atomic(t, event),
+    });
+}
+
 /// A library or system call of `t` reads a word with acquire order that instrumented code stores into inline.
 pub fn library_load(t: ThreadId, address: u64, size: u32) {
     acquire_load(t, address, size, None);

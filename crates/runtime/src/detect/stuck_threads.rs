@@ -36,7 +36,7 @@ fn record_contended() {
 fn wanted_word(t: &Thread) -> Option<(ThreadId, ObjectId)> {
     match t.wait.get() {
         Wait::Futex(address, _) => word_holder(address),
-        Wait::None | Wait::Spin(..) => contended(t, &[recent_atomics(t.id).0]),
+        Wait::None | Wait::Spin(..) | Wait::Sleep => contended(t, &[recent_atomics(t.id).0]),
         _ => None,
     }
 }
@@ -95,9 +95,11 @@ fn word_holder(address: u64) -> Option<(ThreadId, ObjectId)> {
             .find(|h| h.kind == ObjectKind::LockWord && h.object.address == address)?;
         Some((t.id, word.object))
     });
+    let sleeps_on_it = |holder| table::thread(holder).is_some_and(|t| futex(t.wait.get()) == Some(address));
     // A thread that parks counts its token down from 0, which looks like the taking of a lock until it sleeps on the -1.
     // SAFETY: a word that is held is mapped.
-    holder.filter(|_| unsafe { word(address) }.load(Relaxed) != -1)
+    let is_parked = |holder: ThreadId| unsafe { word(address) }.load(Relaxed) == -1 && sleeps_on_it(holder);
+    holder.filter(|(holder, _)| !is_parked(*holder))
 }
 
 /// Whether a lock is a word that some thread sleeps on: of what was taken once, that proves a lock.

@@ -12,8 +12,10 @@ use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
 use crate::base::sys::sys;
 use crate::base::{report, settings};
+use crate::detect::refresh::change_clocks;
 use crate::detect::{clocks, single_run, weak};
 use crate::direct::unordered;
+use crate::prebuilt::{self, Library};
 use crate::sched::running;
 use crate::site::Site;
 use crate::site::machine_sites::watch_machine_accesses;
@@ -119,6 +121,7 @@ pub fn hit(address: u64) -> bool {
             HAS_UNCONTROLLED.fetch_or(tls::thread().is_null(), Relaxed);
             // At once, since an unlock may pass on what the thread acquires here.
             if let Some(t) = table::me_unsettled() {
+                crate::base::work::trap();
                 enter(t.id, UnseenPlace::File(name.into()));
             }
         });
@@ -134,6 +137,24 @@ pub fn at_assembly(thread: ThreadId, site: &Site) {
         enter(thread, UnseenPlace::Assembly(site.id));
         end_if_observed();
         watch_machine_accesses();
+    }
+}
+
+/// The thread is at this address, which may be in a prebuilt library.
+///
+/// No run can prove a race by the lack of an order if both threads were in such code between its accesses. So the pair is not precise, and
+/// gets directed runs like one that a lock has ordered.
+pub fn passes_library(thread: ThreadId, address: u64) {
+    let is_new =
+        |library: &mut Library| (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone());
+    let Some(new) = prebuilt::with_library(address, is_new) else {
+        return;
+    };
+    if let Some(name) = new {
+        report::write(&Record::Notice(Notice::EnteredUnseen(UnseenPlace::File(name))));
+    }
+    if clocks::OBSERVER.purpose.get() == clocks::Purpose::Statements {
+        change_clocks(thread, |clocks| clocks.passed_library(thread));
     }
 }
 
@@ -159,6 +180,11 @@ pub fn before_access(thread: ThreadId) {
 /// `to` holds the token now, and runs on this kernel thread.
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
+    if prebuilt::exist() && from != to {
+        [from, to]
+            .into_iter()
+            .for_each(|thread| passes_library(thread, table::frame_of(thread).pc));
+    }
     if traps::exist() {
         STATE.entries_in_slice.set(0);
         if IS_INSIDE.load(Relaxed) {

@@ -230,6 +230,9 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
 fn spins(thread: ThreadId, spin: Spin, frame: Frame) {
     let Some(t) = running::me() else { return };
     t.computes.set(spin::computes(&mut state(thread).locals, frame.stack));
+    if !t.computes.get() {
+        crate::sched::stall::note_spin(t);
+    }
     token::yield_spin(spin.address);
     t.computes.set(false);
 }

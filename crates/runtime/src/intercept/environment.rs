@@ -36,8 +36,9 @@ pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
             }
             entry = entry.add(1);
         }
+        super::openmp::default_of(name, crate::base::frames::frame!().pc)
+            .map_or(null_mut(), |value| value.as_ptr().cast_mut())
     }
-    null_mut()
 }
 
 /// As the C library's function of this name.

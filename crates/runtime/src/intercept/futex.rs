@@ -2,7 +2,7 @@
 //! `sched_yield` and `getrandom`; everything else goes to the kernel.
 
 use super::wake_ups;
-use crate::base::frames::frame;
+use crate::base::frames::{Frame, frame};
 use crate::base::sys::{c_result, fail, syscall6};
 use crate::base::{not_modelled, objects};
 use crate::detect::{atomics, observe};
@@ -372,8 +372,15 @@ unsafe fn wait_for_one(t: &Thread, list: *const Waiter, count: usize, time: *con
 /// Any system call.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
+    // SAFETY: the caller's system call.
+    unsafe { system_call(frame!(), number, [a, b, c, d, e, f]) }
+}
+
+/// The same, called from this frame.
+#[inline(always)]
+pub unsafe fn system_call(frame: Frame, number: usize, [a, b, c, d, e, f]: [usize; 6]) -> isize {
     if let Some(t) = me() {
-        t.frame.set(frame!());
+        t.frame.set(frame);
         match number as i64 {
             libc::SYS_futex => {
                 let call = Call {

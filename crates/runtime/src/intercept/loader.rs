@@ -75,14 +75,17 @@ fn rescan() {
     registration::attach_all();
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
+    if !opaque.is_empty() {
+        unseen::while_lifted(|| super::library_hooks::attach(&images));
+        crate::os::inside::unseen_code();
+    }
     unseen::add_libraries(&images, &opaque);
-    for library in opaque {
-        // One note covers all libraries of a Python program.
-        if !crate::base::python::is_on() {
+    // One note covers all libraries of a Python program.
+    if !crate::base::python::is_on() {
+        for library in crate::base::system_libraries::not_rewritten(&images, &opaque) {
             let why = "it was not built with deadheat".into();
             report::write(&Record::Notice(Notice::Unwatched { library, why }));
         }
-        crate::os::inside::unseen_code();
     }
     state::progress();
 }

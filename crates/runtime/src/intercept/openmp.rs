@@ -79,6 +79,17 @@ extern "C" fn attach(look_up: *const c_void, _: c_int, _: *mut c_void) -> c_int 
     1
 }
 
+/// The default of a variable that is not set, if the code at this address asks for it and is `libgomp`'s.
+pub fn default_of(name: &[u8], caller: u64) -> Option<&'static CStr> {
+    let value = match name {
+        b"GOMP_SPINCOUNT" => c"0",
+        b"OMP_NUM_THREADS" => DEFAULTS[1].1,
+        _ => return None,
+    };
+    table::me_unsettled()?;
+    crate::prebuilt::with_library(caller, |library| library.name.contains("/libgomp"))?.then_some(value)
+}
+
 /// The library reads its settings after it has looked for a tool.
 fn set_defaults() {
     for (names, value) in DEFAULTS {

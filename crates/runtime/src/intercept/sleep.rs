@@ -23,7 +23,7 @@ fn deadline_after(t: &Thread, nanoseconds: u64) -> u64 {
         0
     });
     clock::after(if t.short_sleeps.get() > EXACT_SLEEPS {
-        TIMER_SLACK
+        TIMER_SLACK.max(crate::sched::stall::shortest_sleep())
     } else {
         nanoseconds
     })

@@ -5,6 +5,7 @@ use super::{
     children, clocks, closing, exec, exits, file_locks, files, fork, made, masks, poll, read_write,
     signal_calls, signal_waits, sleep, sockets, timers,
 };
+use crate::base::frames::Frame;
 use crate::base::sys::sys;
 use crate::base::{not_modelled, processor};
 use core::ffi::c_void;
@@ -155,14 +156,25 @@ unsafe extern "C" fn dh_system_call(
     e: usize,
     f: usize,
 ) -> isize {
-    // SAFETY: the calling thread's own `errno`, and the program's system call.
+    // SAFETY: the program's system call.
     unsafe {
         if !crate::sched::running::running() && !crate::os::invocation::is_recorded() {
             return crate::base::sys::syscall6(number, a, b, c, d, e, f);
         }
+        by_instruction(crate::base::frames::frame!(), number, [a, b, c, d, e, f])
+    }
+}
+
+/// Does what `syscall` does when it is called from this frame, but returns an error as the kernel does.
+///
+/// # Safety
+/// As the kernel's call with this number and these arguments.
+pub unsafe fn by_instruction(frame: Frame, number: usize, arguments: [usize; 6]) -> isize {
+    // SAFETY: the calling thread's own `errno`, and the caller's system call.
+    unsafe {
         let errno = libc::__errno_location();
         let before = *errno;
-        let result = super::futex::syscall(number, a, b, c, d, e, f);
+        let result = super::futex::system_call(frame, number, arguments);
         let error = core::mem::replace(&mut *errno, before);
         if result == -1 { -(error as isize) } else { result }
     }

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::ops::Range;
 use gimli::{
-    BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianSlice, FrameDescriptionEntry, LittleEndian, Register,
+    BaseAddresses, CfaRule, CommonInformationEntry, EhFrame, EhFrameHdr, EhFrameOffset, ParsedEhFrameHdr, EndianSlice, FrameDescriptionEntry, LittleEndian, Register,
     RegisterRule, UnwindContext, UnwindContextStorage, UnwindSection, UnwindTableRow,
 };
 use hashbrown::HashMap;
@@ -286,8 +286,32 @@ pub fn function_of(code: u64) -> Option<u64> {
 
 type Bytes = EndianSlice<'static, LittleEndian>;
 
-/// The entry of a module's table for a code address, and what reading it needs.
-fn entry(module: &Tables, code: u64) -> Option<(FrameDescriptionEntry<Bytes>, EhFrame<Bytes>, BaseAddresses)> {
+/// The functions of the module with this code address, ascending. The state of the unwinder stays as it is.
+pub fn functions_beside(code: u64) -> Vec<Range<u64>> {
+    let mut modules: Vec<Tables> = Vec::new();
+    // SAFETY: the call-back gets our list back.
+    unsafe { crate::base::images::each(note, (&raw mut modules).cast()) };
+    let module = modules.iter().find(|module| module.code.contains(&code));
+    let Some((module, (header, frames, bases))) = module.zip(module.and_then(sections)) else {
+        return Vec::new();
+    };
+    let Some(table) = header.table() else { return Vec::new() };
+    let (mut rows, mut last) = (table.iter(&bases), None::<CommonInformationEntry<Bytes>>);
+    // Most entries share their common part with the one before.
+    let mut common = |frames: &EhFrame<Bytes>, bases: &BaseAddresses, offset: EhFrameOffset| match &last {
+        Some(known) if known.offset() == offset.0 => Ok(known.clone()),
+        _ => frames.cie_from_offset(bases, offset).inspect(|found| last = Some(found.clone())),
+    };
+    let function = |(_, pointer)| {
+        let entry = frames.fde_from_offset(&bases, table.pointer_to_offset(pointer).ok()?, &mut common).ok()?;
+        let range = entry.initial_address()..entry.end_address();
+        (module.code.start <= range.start && range.end <= module.code.end).then_some(range)
+    };
+    core::iter::from_fn(|| rows.next().ok().flatten()).filter_map(function).collect()
+}
+
+/// A module's `.eh_frame_hdr` and `.eh_frame`, and what reading them needs.
+fn sections(module: &Tables) -> Option<(ParsedEhFrameHdr<Bytes>, EhFrame<Bytes>, BaseAddresses)> {
     let slice = |range: &Range<u64>| {
         // SAFETY: loaded read-only data of a module that is still loaded.
         let bytes =
@@ -303,8 +327,12 @@ fn entry(module: &Tables, code: u64) -> Option<(FrameDescriptionEntry<Bytes>, Eh
     if !module.loaded.contains(&start) {
         return None;
     }
-    let bases = bases.set_eh_frame(start);
-    let frames = EhFrame::from(slice(&(start..module.loaded.end)));
+    Some((header, EhFrame::from(slice(&(start..module.loaded.end))), bases.set_eh_frame(start)))
+}
+
+/// The entry of a module's table for a code address, and what reading it needs.
+fn entry(module: &Tables, code: u64) -> Option<(FrameDescriptionEntry<Bytes>, EhFrame<Bytes>, BaseAddresses)> {
+    let (header, frames, bases) = sections(module)?;
     let entry = header
         .table()?
         .fde_for_address(&frames, &bases, code, EhFrame::cie_from_offset);

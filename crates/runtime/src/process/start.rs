@@ -5,7 +5,7 @@
 //! environment comes from the loader's argument.
 
 use crate::base::settings::{PLAN, variable};
-use crate::base::sys::sys;
+use crate::base::sys::{read_file, sys};
 #[cfg(not(test))]
 use crate::base::{
     held,
@@ -15,6 +15,7 @@ use crate::base::{
 use crate::base::{images, report};
 use crate::concolic;
 use crate::detect::{crashes, observe};
+use crate::intercept::library_hooks;
 use crate::os::ending::refuse;
 use crate::os::{clock, invocation};
 use crate::process::self_check::{libraries, self_check};
@@ -51,9 +52,11 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
             crate::process::reload::ensure_fixed_addresses(arguments);
         }
     }
+    crate::prebuilt::cache::locate(path);
     let (mut path, mut checked) = (path, None);
     if let Some(patches) = crate::process::serve::asked(path) {
         checked = Some(images::loaded()).inspect(|images| self_check(images));
+        checked.iter().for_each(|images| library_hooks::attach(images));
         // SAFETY: as above.
         unsafe {
             crate::process::serve::begin(patches, arguments);
@@ -110,7 +113,7 @@ fn clear_stack() {
 
 /// The plan in the file at `path`, which ends in NUL.
 fn read_plan(path: &[u8]) -> Plan {
-    let Some(bytes) = worker::plan().map(Cow::Borrowed).or_else(|| read(path).map(Cow::Owned)) else {
+    let Some(bytes) = worker::plan().map(Cow::Borrowed).or_else(|| read_file(path).map(Cow::Owned)) else {
         refuse("the plan cannot be read")
     };
     let served = bytes.strip_prefix(&deadheat_wire::server::CHECKPOINT_MAGIC);
@@ -134,30 +137,6 @@ fn read_plan(path: &[u8]) -> Plan {
 pub fn replace_plan(path: &[u8]) {
     // The lists of the old plan may still be borrowed.
     PLAN.set(Some(Box::leak(Box::new(read_plan(path)))));
-}
-
-/// Contents of a file; `path` ends in NUL.
-fn read(path: &[u8]) -> Option<Vec<u8>> {
-    // SAFETY: plain file calls on our own buffer.
-    unsafe {
-        let fd = sys!(libc::SYS_open, path.as_ptr(), libc::O_RDONLY | libc::O_CLOEXEC, 0i32) as i32;
-        if fd < 0 {
-            return None;
-        }
-        let size = sys!(libc::SYS_lseek, fd, 0i64, libc::SEEK_END).max(0) as usize;
-        let mut bytes = alloc::vec![0u8; size];
-        let mut done = 0;
-        while done < size {
-            let got = sys!(libc::SYS_pread64, fd, bytes.as_mut_ptr().add(done), size - done, done);
-            if got <= 0 {
-                break;
-            }
-            done += got as usize;
-        }
-        sys!(libc::SYS_close, fd);
-        bytes.truncate(done);
-        Some(bytes)
-    }
 }
 
 /// `checked` are the loaded files, if a server has listed and checked them.
@@ -193,10 +172,11 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     if !opaque.is_empty() {
         crate::os::inside::unseen_code();
     }
-    crate::os::family::announce(None, opaque.clone());
+    crate::os::family::announce(None, crate::base::system_libraries::not_rewritten(&images, &opaque));
     libraries(&images);
     if !is_checked {
         self_check(&images);
+        library_hooks::attach(&images);
     }
     crate::intercept::new_delete::rebind();
     if plan.extension.third.schedules_calls {

@@ -37,6 +37,8 @@ struct Stall {
     /// The waits since then, of all threads and of each.
     waits: u64,
     waits_of: HashMap<ThreadId, u32, FixedState>,
+    /// The threads that have spun on atomic variables since then. They wait for another thread, even if they sleep in between.
+    spinning: HashSet<ThreadId, FixedState>,
 }
 
 static STALL: Held<Stall> = Held::new(Stall {
@@ -47,7 +49,22 @@ static STALL: Held<Stall> = Held::new(Stall {
     since: NEVER,
     waits: 0,
     waits_of: HashMap::with_hasher(FixedState),
+    spinning: HashSet::with_hasher(FixedState),
 });
+
+impl Stall {
+    /// Whether there are several threads, and all of them spin.
+    #[inline(never)]
+    fn is_spinning(&self) -> bool {
+        let spins = |t: &Thread| self.spinning.contains(&t.id) || matches!(t.wait.get(), Wait::Spin(..));
+        !self.spinning.is_empty() && table::live() > 1 && table::threads().all(spins)
+    }
+}
+
+/// The least time that a sleep takes. It is long while all threads spin, so that such a run soon ends.
+pub fn shortest_sleep() -> u64 {
+    if STALL.borrow().is_spinning() { SECOND / 10 } else { 0 }
+}
 
 /// Switches this on if the program is known to end.
 pub fn start(ending: Ending) {
@@ -69,9 +86,18 @@ pub fn note(t: &Thread) {
     if stall.stacks.insert(stacks::last_of(t, false)) {
         (stall.since, stall.waits) = (clock::now(), 0);
         stall.waits_of.clear();
+        stall.spinning.clear();
     } else {
         stall.waits += 1;
         *stall.waits_of.entry(t.id).or_default() += 1;
+    }
+}
+
+/// The running thread spins on atomic variables.
+pub fn note_spin(t: &Thread) {
+    let stall = &mut *STALL.borrow_mut();
+    if stall.since != NEVER {
+        stall.spinning.insert(t.id);
     }
 }
 
@@ -112,6 +138,9 @@ fn blocked_beside_repeating(stall: &Stall, now: u64) -> Option<Vec<ThreadId>> {
             Wait::Signal | Wait::SignalSet(_) | Wait::Retry | Wait::Spin(..)
         );
         blocked.extend((is_blocked && t.deadline.get() == NEVER && waits_for_a_thread).then_some(t.id));
+    }
+    if stall.is_spinning() {
+        blocked = table::threads().map(|t| t.id).collect();
     }
     (!blocked.is_empty()).then_some(blocked)
 }

@@ -101,6 +101,7 @@ pub fn pass(from: &Thread, to: &Thread, cause: Cause) {
 fn is_in_call(t: &Thread, cause: Cause) -> bool {
     use Operation::{Acquire, Create, Join, Release};
     t.handlers.get() == 0
+        && !matches!(t.next.get(), Acquire(deadheat_model::ObjectKind::Atomic, _))
         && (cause == Cause::Yield || matches!(t.next.get(), Acquire(..) | Release(..) | Create | Join(_)))
 }
 

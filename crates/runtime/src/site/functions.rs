@@ -4,7 +4,7 @@
 //! A function's descriptors follow that of its entry, so the function of an exit is the last entry before it.
 
 use super::decode::{self, MAX_LEN};
-use super::near::{self, Pages};
+use crate::base::near::{self, Pages};
 use super::patch::{self, Jump, Outcome, Switch};
 use crate::detect::functions;
 use crate::site::selection::synchronises;

@@ -15,7 +15,6 @@ mod handler;
 pub mod hot;
 mod layout_version;
 pub mod machine_sites;
-mod near;
 pub mod patch;
 pub mod reached;
 pub mod registration;

@@ -5,7 +5,7 @@
 //! while this runs. What cannot be decoded or reached is counted and reported, never guessed.
 
 use crate::site::decode::{self, MAX_LEN};
-use crate::site::near::{self, Pages};
+use crate::base::near::{self, Pages};
 use crate::site::{self, Gate, Module, Site, stub};
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -11,7 +11,7 @@
 use crate::base::held::{Held, Shared};
 use crate::base::report;
 use crate::site::decode::{self, MAX_LEN};
-use crate::site::near::{self, Pages};
+use crate::base::near::{self, Pages};
 use crate::site::selection::synchronises;
 use crate::site::{Module, REGISTRY, call_table, functions, patch, stub};
 use alloc::collections::BTreeMap;

@@ -5,8 +5,8 @@
 //!
 //! Cost: a signal and two to four `mprotect` calls each time a trap is hit and set again.
 
-use super::near;
 use crate::base::held::Held;
+use crate::base::near;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;

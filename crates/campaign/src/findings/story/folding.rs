@@ -113,7 +113,10 @@ fn pieces(
             pieces.push(None);
             continue;
         };
-        let is_primitive = matches!(step.object, None | Some((ObjectKind::Futex | ObjectKind::LockWord, _)));
+        let is_primitive = matches!(
+            step.object,
+            None | Some((ObjectKind::Futex | ObjectKind::LockWord | ObjectKind::Atomic, _))
+        );
         let mut piece = Piece {
             is_inside: is_primitive && call.callee.is_some(),
             call,

@@ -2,6 +2,7 @@
 
 use deadheat_confirm::Baseline;
 use deadheat_report::notice::{BaselineNotice, Limit, Notice};
+use deadheat_wire::record::{self, UnseenPlace};
 
 /// Notices about the ordinary runs. One that is only assumed from a probe says nothing about the program's end.
 pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
@@ -47,8 +48,16 @@ pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
     if !baseline.repeatable {
         told.push(BaselineNotice::NotRepeatable.into());
     }
-    if !baseline.opaque_libraries.is_empty() {
-        told.push(Limit::UninstrumentedLibraries(baseline.opaque_libraries.clone()).into());
+    let mut entered = baseline.opaque_libraries.clone();
+    for notice in &baseline.run.records.notices {
+        if let record::Notice::EnteredUnseen(UnseenPlace::File(library)) = notice
+            && !entered.contains(library)
+        {
+            entered.push(library.clone());
+        }
+    }
+    if !entered.is_empty() {
+        told.push(Limit::UninstrumentedLibraries(entered).into());
     }
     if baseline.dying_children > 0 {
         told.push(BaselineNotice::ChildrenDie(baseline.dying_children).into());

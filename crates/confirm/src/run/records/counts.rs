@@ -37,6 +37,7 @@ impl Records {
             total.range_bytes = total.range_bytes.saturating_add(work.range_bytes);
             total.transfers += work.transfers;
             total.read_bytes += work.read_bytes;
+            total.traps += work.traps;
             total.connections += work.connections;
         }
         counts

@@ -1,0 +1,223 @@
+//! What happens at the hooks in [prebuilt] libraries.
+//!
+//! A call of the library is a scheduling point, and has edges to other threads' calls with the same first argument. A locked instruction is
+//! a sequentially consistent atomic operation that cannot race. A `syscall` instruction is a call of the function of that name.
+
+use crate::base::frames::Frame;
+use crate::base::images::Image;
+use crate::base::{objects, python};
+use crate::detect::{atomics, clocks, unseen};
+use crate::direct::thread_states::{self, value};
+use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
+use crate::sched::running::me;
+use crate::sched::state::{progress, scheduler};
+use crate::sched::token;
+use crate::thread::{Thread, table};
+use core::arch::global_asm;
+use deadheat_detect::{AtomicEvent, AtomicKind};
+use deadheat_model::{MemoryOrder, ObjectKind, Operation, SiteKind};
+
+/// The numbers of registers.
+const RAX: usize = 0;
+const RSP: usize = 4;
+const RBP: usize = 5;
+const RDI: usize = 7;
+const SYSTEM_CALL_ARGUMENTS: [usize; 6] = [RDI, 6, 2, 10, 8, 9];
+const SYSTEM_CALL_SIZE: u64 = 2;
+const RED_ZONE: u64 = 128;
+/// The values that may be addresses.
+const POINTERS: core::ops::Range<u64> = 1 << 16..1 << 47;
+/// A thread gives way after this many iterations of loops that may wait for another one.
+const POLLS: u32 = 1024;
+/// The iterations that a `pause` counts as. Loops that back off execute up to sixteen in a row.
+const PAUSE: u32 = 32;
+
+/// The stack of `dh_library_entry`.
+#[repr(C)]
+struct Saved {
+    pc: u64,
+    registers: [u64; 16],
+    flags: u64,
+    frame: u64,
+    return_address: u64,
+}
+
+// Its unwind information leads straight to the library's function, since a stub has none.
+global_asm!(
+    ".pushsection .text.dh_library_entry,\"ax\",@progbits",
+    ".globl dh_library_entry", ".hidden dh_library_entry", "dh_library_entry:",
+    ".cfi_startproc", ".cfi_def_cfa rsp, 136", ".cfi_undefined rip",
+    "push rbp", ".cfi_def_cfa_offset 144", ".cfi_offset rbp, -144", "mov rbp, rsp", ".cfi_def_cfa_register rbp",
+    "pushfq",
+    ".irp register, r15, r14, r13, r12, r11, r10, r9, r8, rdi, rsi, rbp, rsp, rbx, rdx, rcx, rax", r"push \register", ".endr",
+    "mov rax, [rbp + 8]", "push [rax + {hook}]", ".cfi_offset rip, -288",
+    "mov rdi, rsp", "sub rsp, 256", "and rsp, -16",
+    ".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15", r"movaps [rsp + 16 * \n], xmm\n", ".endr",
+    "call {dispatch}",
+    ".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15", r"movaps xmm\n, [rsp + 16 * \n]", ".endr",
+    "lea rsp, [rbp - 136]", "pop rax", "pop rcx", "pop rdx", "add rsp, 24",
+    ".irp register, rsi, rdi, r8, r9, r10, r11", r"pop \register", ".endr",
+    "add rsp, 32", "popfq", "pop rbp", ".cfi_def_cfa rsp, 136", ".cfi_restore rbp", "ret {red_zone}",
+    ".cfi_endproc", ".popsection",
+    hook = const HOOK_OFFSET, red_zone = const RED_ZONE, dispatch = sym dispatch,
+);
+
+unsafe extern "C" {
+    fn dh_library_entry();
+}
+
+/// Gives the prebuilt libraries among these files their hooks.
+pub fn attach(images: &[Image]) {
+    if !python::is_on() {
+        prebuilt::rewrite(images, dh_library_entry as *const () as u64);
+    }
+}
+
+extern "C" fn dispatch(saved: &mut Saved) {
+    let at = saved.return_address + HOOK_OFFSET;
+    // SAFETY: the stub that has called holds its hook there.
+    let hook = unsafe { (at as *const Hook).read_unaligned() };
+    let is_alone = table::all().unjoined.get() == 0 || python::is_on();
+    if is_alone && hook.kind != HookKind::SystemCall {
+        return;
+    }
+    let Some(t) = me() else { return };
+    let stack = &raw const saved.return_address as u64 + size_of::<u64>() as u64 + RED_ZONE;
+    (saved.registers[RSP], saved.registers[RBP]) = (stack, saved.frame);
+    let frame = Frame {
+        pc: hook.pc,
+        frame: saved.frame,
+        stack,
+    };
+    let address = hook.address(&saved.registers);
+    match hook.kind {
+        HookKind::Entry => call(t, frame, saved.registers[RDI]),
+        HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
+            t.frame.set(frame);
+            update(t, &hook, address, saved.registers[RAX]);
+            unseen::passes_library(t.id, hook.pc);
+        }
+        HookKind::LastStore => unlock(t, address, hook.size),
+        HookKind::Fence => unseen::passes_library(t.id, hook.pc),
+        HookKind::Pause | HookKind::Poll => {
+            t.polls
+                .update(|count| count + if hook.kind == HookKind::Pause { PAUSE } else { 1 });
+            if t.polls.get() >= POLLS {
+                t.polls.set(0);
+                t.frame.set(frame);
+                token::yield_spin(None);
+            }
+        }
+        HookKind::SystemCall => {
+            if let Some(result) = system_call(frame, &saved.registers) {
+                saved.registers[RAX] = result as u64;
+                saved.return_address = at + size_of::<Hook>() as u64 + SYSTEM_CALL_SIZE;
+            }
+        }
+    }
+}
+
+/// A function begins, with this first argument.
+fn call(t: &Thread, callee: Frame, argument: u64) {
+    // SAFETY: the return address of the call.
+    let pc = unsafe { *(callee.stack as *const u64) };
+    if prebuilt::contains(pc) {
+        return;
+    }
+    t.frame.set(Frame {
+        pc,
+        stack: callee.stack + size_of::<u64>() as u64,
+        ..callee
+    });
+    let library = || prebuilt::with_library(callee.pc, |library| library.code.start);
+    let object = Some(argument)
+        .filter(|argument| POINTERS.contains(argument))
+        .or_else(library);
+    if !scheduler().has_quiet_point(t)
+        && let Some((object, mut search)) = object.zip(scheduler().search())
+    {
+        search.reaches_library(object);
+    }
+    token::point(Operation::Continue);
+    unseen::passes_library(t.id, callee.pc);
+}
+
+/// A locked instruction follows. If it is a compare-exchange, it expects the low bytes of `expected`.
+fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
+    let size = u64::from(hook.size);
+    match thread_states::operation(t.id, SiteKind::AtomicUpdate, address, value(address, size)) {
+        Some(spin) => {
+            crate::sched::stall::note_spin(t);
+            token::yield_spin(spin.address);
+        }
+        None => token::point(Operation::Acquire(ObjectKind::Atomic, objects::object(address))),
+    }
+    let (before, order) = (value(address, size), MemoryOrder::SequentiallyConsistent);
+    let kind = match hook.kind {
+        HookKind::CompareExchange => AtomicKind::CompareExchange {
+            success: (before ^ expected) << (64 - 8 * size) == 0,
+            failure: order,
+        },
+        HookKind::Arithmetic => AtomicKind::Arithmetic,
+        _ => AtomicKind::Update,
+    };
+    let mut state = thread_states::state(t.id);
+    state.last = address;
+    state.updated(address);
+    if matches!(kind, AtomicKind::CompareExchange { success: true, .. }) {
+        state.spin.progress();
+    }
+    drop(state);
+    let before = (size <= 8).then_some(before);
+    atomics::by_library(
+        t.id,
+        AtomicEvent {
+            address,
+            size: size as u32,
+            kind,
+            order,
+            before,
+        },
+    );
+}
+
+/// A plain store of 0 follows. It counts only if it releases a lock that the thread holds.
+fn unlock(t: &Thread, address: u64, size: u8) {
+    if thread_states::recent_atomics(t.id).1.contains(&address) {
+        thread_states::state(t.id).spin.progress();
+        progress();
+    }
+    let is_it =
+        |held: &deadheat_wire::record::Held| held.kind == ObjectKind::LockWord && held.object.address == address;
+    if clocks::held(t.id).iter().any(is_it) {
+        let (kind, order, before) = (
+            AtomicKind::Store,
+            MemoryOrder::Release,
+            Some(value(address, size.into())),
+        );
+        atomics::by_library(
+            t.id,
+            AtomicEvent {
+                address,
+                size: size.into(),
+                kind,
+                order,
+                before,
+            },
+        );
+    }
+}
+
+/// Makes the system call that these registers describe. Returns none if the instruction itself must make it, on the library's stack.
+fn system_call(frame: Frame, registers: &[u64; 16]) -> Option<isize> {
+    let (number, arguments) = (
+        registers[RAX] as usize,
+        SYSTEM_CALL_ARGUMENTS.map(|register| registers[register] as usize),
+    );
+    let needs_stack = match number as i64 {
+        libc::SYS_clone => arguments[1] != 0,
+        number => [libc::SYS_clone3, libc::SYS_rt_sigreturn].contains(&number),
+    };
+    // SAFETY: the library's own system call.
+    (!needs_stack).then(|| unsafe { super::system_calls::by_instruction(frame, number, arguments) })
+}

@@ -1,0 +1,176 @@
+//! Rewrites the code of prebuilt shared libraries, so that the runtime sees how they synchronise.
+//!
+//! An instruction of interest gets a [`Hook`]. A jump replaces it, with some of its neighbours if it is shorter than the jump. The stub at
+//! the jump's target calls the runtime and then executes those instructions. What cannot be rewritten stays unseen code.
+
+pub mod cache;
+mod instruction;
+mod stubs;
+mod windows;
+
+pub use instruction::{Hook, HookKind};
+pub use stubs::HOOK_OFFSET;
+
+use crate::base::held::Held;
+use crate::base::images::Image;
+use crate::base::loaded_file::LoadedFile;
+use crate::base::{near, system_libraries};
+use crate::memory::unwind;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+use windows::{Survey, Window};
+
+/// A rewritten library.
+pub struct Library {
+    /// Its path, as the loader has it.
+    pub name: String,
+    /// From the start of its first executable segment to the end of its last.
+    pub code: Range<u64>,
+    /// Whether a thread has entered it while there were several.
+    pub was_entered: bool,
+}
+
+/// They are ordered by address.
+static LIBRARIES: Held<Vec<Library>> = Held::new(Vec::new());
+
+/// Applies a function to the rewritten library that has this code address.
+#[inline]
+pub fn with_library<R>(address: u64, work: impl FnOnce(&mut Library) -> R) -> Option<R> {
+    let libraries = &mut *LIBRARIES.borrow_mut();
+    let at = libraries.partition_point(|library| library.code.end <= address);
+    libraries
+        .get_mut(at)
+        .filter(|library| library.code.start <= address)
+        .map(work)
+}
+
+/// Whether any library was rewritten.
+#[inline]
+pub fn exist() -> bool {
+    !LIBRARIES.borrow().is_empty()
+}
+
+/// Whether this code address is in a rewritten library.
+#[inline]
+pub fn contains(address: u64) -> bool {
+    with_library(address, |_| ()).is_some()
+}
+
+/// Rewrites those of the loaded files that need it and have not had it. Their stubs call `entry`.
+pub fn rewrite(images: &[Image], entry: u64) {
+    let is_new = |image: &&Image| image.code.first().is_some_and(|code| !contains(code.start));
+    let new = Vec::from_iter(
+        images
+            .iter()
+            .filter(is_new)
+            .filter(|image| system_libraries::is_prebuilt(image)),
+    );
+    if new.is_empty() {
+        return;
+    }
+    let instrumented = images.iter().filter(|image| system_libraries::is_instrumented(image));
+    let mut imports = Vec::from_iter(
+        instrumented
+            .flat_map(|image| &image.imports)
+            .map(|name| name.as_bytes()),
+    );
+    imports.sort_unstable();
+    let (files, mut plans) = (LoadedFile::all(), Vec::new());
+    for image in new {
+        let code = image.code[0].start..image.code[image.code.len() - 1].end;
+        let Some(file) = files.iter().find(|file| file.contains(code.start)) else {
+            continue;
+        };
+        // The C library calls an allocator while it holds locks of its own, so no thread may be paused there.
+        if !file.definitions().any(|(name, _)| name == b"malloc") {
+            let is_called =
+                |name: &&[u8]| !system_libraries::is_language_runtime(image) && imports.binary_search(name).is_ok();
+            let called = addresses(file.definitions().filter(|(name, _)| is_called(name)));
+            let mut windows = cache::windows(file.build_id(), &code, || all_windows(file, &code));
+            windows.retain_mut(|window| {
+                let was_entry = window.is_entry;
+                window.is_entry &= called.binary_search(&window.code.start).is_ok();
+                was_entry == window.is_entry || window.steps().any(|(_, hooks)| hooks[1].is_some())
+            });
+            plans.push(windows);
+        }
+        let libraries = &mut *LIBRARIES.borrow_mut();
+        let (name, at) = (
+            image.name.clone(),
+            libraries.partition_point(|known| known.code.start < code.start),
+        );
+        libraries.insert(
+            at,
+            Library {
+                name,
+                code,
+                was_entered: false,
+            },
+        );
+    }
+    plans.retain(|windows| !windows.is_empty());
+    install(&plans, entry);
+}
+
+/// The addresses of these symbols, ascending.
+fn addresses<'a>(symbols: impl Iterator<Item = (&'a [u8], u64)>) -> Vec<u64> {
+    let mut addresses = Vec::from_iter(symbols.map(|(_, address)| address));
+    addresses.sort_unstable();
+    addresses
+}
+
+/// The windows of a library for any program, ascending.
+fn all_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<Window> {
+    let (functions, entries) = (unwind::functions_beside(code.start), addresses(file.definitions()));
+    let survey = Survey::of(&functions);
+    let of_function = |function: &Range<u64>| {
+        let is_entry = entries.binary_search(&function.start).is_ok();
+        (is_entry || survey.has_hooks(function)).then(|| windows::of(function, is_entry, &survey, file))
+    };
+    functions.iter().filter_map(of_function).flatten().collect()
+}
+
+/// Writes the stubs of each library's windows, and then the jumps to them.
+fn install(plans: &[Vec<Window>], entry: u64) {
+    let all = || plans.iter().flatten();
+    let (Some(low), Some(high)) = (all().map(|w| w.code.start).min(), all().map(|w| w.code.end).max()) else {
+        return;
+    };
+    let size = all().map(stubs::max_size).sum::<u64>() + size_of::<u64>() as u64;
+    let Some(mut pages) = near::Pages::reserve(low, high, size) else {
+        // The libraries lie too far apart to share their stubs' pages.
+        return plans
+            .chunks(1)
+            .filter(|_| plans.len() > 1)
+            .for_each(|plan| install(plan, entry));
+    };
+    let Some(entry) = pages.put(&entry.to_le_bytes()) else {
+        return;
+    };
+    let mut jump = |window: &Window| {
+        let stub = pages.put(&stubs::stub(window, pages.next(), entry)?)?;
+        Some((window.code.start, stubs::jump(window, stub)?))
+    };
+    let jumps = Vec::from_iter(
+        plans
+            .iter()
+            .map(|plan| Vec::from_iter(plan.iter().filter_map(&mut jump))),
+    );
+    if !pages.seal() {
+        return;
+    }
+    for jumps in jumps {
+        let (Some((start, _)), Some((last, code))) = (jumps.first(), jumps.last()) else {
+            continue;
+        };
+        let protect = |protection| near::protect(*start, last + code.len() as u64 - start, protection);
+        if protect(libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) {
+            for (at, code) in &jumps {
+                // SAFETY: whole instructions in pages that were just made writable. No thread is between them, since none is a call.
+                unsafe { core::ptr::copy_nonoverlapping(code.as_ptr(), *at as *mut u8, code.len()) };
+            }
+            protect(libc::PROT_READ | libc::PROT_EXEC);
+        }
+    }
+}

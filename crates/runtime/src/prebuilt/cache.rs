@@ -1,0 +1,86 @@
+//! Keeps the windows of each library in a file that is named by its build id. Whether there is one changes only the time of a run.
+
+use super::windows::Window;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::sys::{read_file, sys};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::hash::BuildHasher;
+use core::ops::Range;
+use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
+
+/// Raise this when the choice of windows changes.
+const VERSION: u32 = 1;
+/// A window is stored as its distance from the start of the code, its length, and two marks.
+type Row = [[u8; 4]; 4];
+
+/// The directory that holds those of the runs.
+static SCRATCH: Held<Vec<u8>> = Held::new(Vec::new());
+
+/// `plan` is the path of the run's plan.
+pub fn locate(plan: &[u8]) {
+    *SCRATCH.borrow_mut() = plan.rsplitn(3, |byte| *byte == b'/').nth(2).unwrap_or_default().into();
+}
+
+fn row(window: &Window, start: u64) -> Row {
+    let Range { start: first, end } = window.code;
+    let poll = window.poll.map_or(0, |poll| poll + 1 - first);
+    [first - start, end - first, poll, window.is_entry.into()].map(|field| (field as u32).to_le_bytes())
+}
+
+fn window(row: &[u8], start: u64) -> Window {
+    let field = |index: usize| u64::from(u32::from_le_bytes(row.as_chunks().0[index]));
+    let first = start + field(0);
+    Window {
+        code: first..first + field(1),
+        poll: field(2).checked_sub(1).map(|poll| first + poll),
+        is_entry: field(3) != 0,
+    }
+}
+
+/// The windows of the library with this build id and this code. They are stored, or `find` finds them.
+pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -> Vec<Window>) -> Vec<Window> {
+    let Some(build_id) = build_id else { return find() };
+    let id = String::from_iter(build_id.iter().map(|byte| format!("{byte:02x}")));
+    let name = format!("{id}-{:x}-{VERSION}", code.end - code.start);
+    let path = |directory: &str| [&SCRATCH.borrow()[..], format!("/{directory}/{name}\0").as_bytes()].concat();
+    let checksum = |rows: &[u8]| FixedState.hash_one((&name, rows)).to_le_bytes();
+    let stored = |directory| {
+        let file = read_file(&path(directory))?;
+        let (rows, _) = file.split_last_chunk().filter(|(rows, sum)| checksum(rows) == **sum)?;
+        Some(
+            rows.chunks_exact(size_of::<Row>())
+                .map(|row| window(row, code.start))
+                .collect(),
+        )
+    };
+    stored(KNOWN_LIBRARIES)
+        .or_else(|| stored(NEW_LIBRARIES))
+        .unwrap_or_else(|| {
+            let windows = find();
+            let mut file = Vec::from_iter(windows.iter().flat_map(|window| row(window, code.start)).flatten());
+            file.extend(checksum(&file));
+            // A run in place would be abandoned for changing a shared file.
+            if !crate::in_place::is_on() {
+                write(&path(NEW_LIBRARIES), &file);
+            }
+            windows
+        })
+}
+
+/// Other processes can only be writing the same bytes.
+fn write(path: &[u8], bytes: &[u8]) {
+    // SAFETY: a terminated path and a buffer of ours. Both calls fail if the file could not be opened.
+    unsafe {
+        let file = sys!(
+            libc::SYS_open,
+            path.as_ptr(),
+            libc::O_WRONLY | libc::O_CREAT | libc::O_CLOEXEC,
+            0o644i32
+        );
+        sys!(libc::SYS_write, file, bytes.as_ptr(), bytes.len());
+        sys!(libc::SYS_close, file);
+    }
+}

@@ -1,0 +1,276 @@
+//! What the rewriting needs to know of a machine instruction.
+
+use core::ops::Range;
+use yaxpeax_arch::LengthedInstruction;
+use yaxpeax_x86::long_mode::{self, InstDecoder, Opcode, Operand, RegSpec};
+
+const RETURN_BYTE: u8 = 0xc3;
+const PAUSE: [u8; 2] = [0xf3, 0x90];
+
+/// Why the runtime is called before an instruction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum HookKind {
+    /// It is the first of a function that instrumented code calls.
+    Entry,
+    /// It is an `xchg`, or another locked instruction that is not listed here.
+    Update,
+    /// It adds or subtracts atomically.
+    Arithmetic,
+    /// It is a locked `cmpxchg` of up to eight bytes.
+    CompareExchange,
+    /// It stores 0 and its function returns, as the unlock of a spin lock does.
+    LastStore,
+    /// It is a full fence.
+    Fence,
+    /// It is a `pause`.
+    Pause,
+    /// It is the backward jump of a loop that may only poll memory.
+    Poll,
+    /// It is a `syscall`.
+    SystemCall,
+}
+
+/// What a stub passes to the runtime.
+#[derive(Clone, Copy, Debug)]
+#[repr(C)]
+pub struct Hook {
+    /// An address inside the instruction, which serves as a return address in stacks.
+    pub pc: u64,
+    operand: Address,
+    /// What the instruction does.
+    pub kind: HookKind,
+    /// The bytes that it accesses.
+    pub size: u8,
+}
+
+/// A memory operand. A register that is not used has the factor 0.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C)]
+struct Address {
+    displacement: u64,
+    /// The numbers of registers, with their factors.
+    terms: [[u8; 2]; 2],
+}
+
+impl Hook {
+    /// A hook without an operand, for the instruction at this address.
+    pub(super) fn plain(kind: HookKind, start: u64) -> Hook {
+        Hook {
+            pc: start + 1,
+            operand: Address::default(),
+            kind,
+            size: 0,
+        }
+    }
+
+    /// The address that the instruction accesses with these values in the registers.
+    #[inline]
+    pub fn address(&self, registers: &[u64; 16]) -> u64 {
+        let term = |[register, factor]: [u8; 2]| registers[usize::from(register & 15)].wrapping_mul(factor.into());
+        self.operand
+            .terms
+            .map(term)
+            .into_iter()
+            .fold(self.operand.displacement, u64::wrapping_add)
+    }
+}
+
+/// A direct jump.
+#[derive(Clone, Copy)]
+pub struct Jump {
+    /// The code of its condition, if it has one.
+    pub condition: Option<u8>,
+    /// Where it leads.
+    pub target: u64,
+}
+
+/// A decoded instruction in loaded code.
+pub struct Instruction {
+    /// Its address.
+    pub start: u64,
+    /// Its bytes.
+    pub bytes: &'static [u8],
+    decoded: long_mode::Instruction,
+    /// The first byte after it, if that is in its function.
+    next_byte: Option<u8>,
+}
+
+/// The instructions in a range of loaded code. They end early at bytes that are none.
+pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
+    // SAFETY: the range is that of a function in a loaded file.
+    let mut rest = unsafe { core::slice::from_raw_parts(code.start as *const u8, (code.end - code.start) as usize) };
+    let decoder = InstDecoder::default();
+    core::iter::from_fn(move || {
+        let decoded = decoder.decode_slice(rest).ok()?;
+        let bytes;
+        (bytes, rest) = rest.split_at(decoded.len().to_const() as usize);
+        let (start, next_byte) = (bytes.as_ptr() as u64, rest.first().copied());
+        Some(Instruction {
+            start,
+            bytes,
+            decoded,
+            next_byte,
+        })
+    })
+}
+
+impl Instruction {
+    /// The address after it.
+    pub fn end(&self) -> u64 {
+        self.start + self.bytes.len() as u64
+    }
+
+    /// Its hook, if it needs one.
+    #[inline]
+    pub fn hook(&self) -> Option<Hook> {
+        use Opcode::*;
+        let (opcode, is_locked) = (self.decoded.opcode(), self.decoded.prefixes.lock());
+        let kind = match opcode {
+            SYSCALL => HookKind::SystemCall,
+            MFENCE => HookKind::Fence,
+            NOP if self.bytes == PAUSE => HookKind::Pause,
+            MOV if self.next_byte == Some(RETURN_BYTE) && self.has_zero() => HookKind::LastStore,
+            OR | ADD if is_locked && self.has_zero() => HookKind::Fence,
+            ADD | SUB | XADD | INC | DEC if is_locked => HookKind::Arithmetic,
+            CMPXCHG if is_locked => HookKind::CompareExchange,
+            _ if is_locked || opcode == XCHG => HookKind::Update,
+            _ => return None,
+        };
+        let (operand, size) = match kind {
+            HookKind::SystemCall | HookKind::Fence | HookKind::Pause => Default::default(),
+            _ => (self.address()?, self.decoded.mem_size()?.bytes_size()?),
+        };
+        Some(Hook {
+            pc: self.start + 1,
+            operand,
+            kind,
+            size,
+        })
+    }
+
+    fn operands(&self) -> impl Iterator<Item = Operand> {
+        (0..self.decoded.operand_count()).map(|number| self.decoded.operand(number))
+    }
+
+    fn has_zero(&self) -> bool {
+        let is_zero = |operand| {
+            use Operand::*;
+            matches!(
+                operand,
+                ImmediateI8 { imm: 0 } | ImmediateU8 { imm: 0 } | ImmediateI32 { imm: 0 } | ImmediateI64 { imm: 0 }
+            )
+        };
+        self.operands().any(is_zero)
+    }
+
+    /// Its memory operand, unless that is thread-local or has 32 bits.
+    fn address(&self) -> Option<Address> {
+        let parts = |operand| match operand {
+            Operand::MemDeref { base } => Some((Some(base), None, 0)),
+            Operand::Disp { base, disp } => Some((Some(base), None, disp)),
+            Operand::MemIndexScale { index, scale } => Some((None, Some((index, scale)), 0)),
+            Operand::MemIndexScaleDisp { index, scale, disp } => Some((None, Some((index, scale)), disp)),
+            Operand::MemBaseIndexScale { base, index, scale } => Some((Some(base), Some((index, scale)), 0)),
+            Operand::MemBaseIndexScaleDisp {
+                base,
+                index,
+                scale,
+                disp,
+            } => Some((Some(base), Some((index, scale)), disp)),
+            _ => None,
+        };
+        let prefixes = self.decoded.prefixes;
+        let (base, index, displacement) = self
+            .operands()
+            .find_map(parts)
+            .filter(|_| !prefixes.fs() && !prefixes.gs())?;
+        if let Some((_, displacement)) = self.relative_operand() {
+            return Some(Address {
+                displacement,
+                ..Address::default()
+            });
+        }
+        let term = |term: Option<(RegSpec, u8)>| match term {
+            Some((register, factor)) => (register.width() == 8).then(|| [register.num(), factor]),
+            None => Some([0; 2]),
+        };
+        let terms = [term(base.map(|base| (base, 1)))?, term(index)?];
+        Some(Address {
+            displacement: i64::from(displacement) as u64,
+            terms,
+        })
+    }
+
+    /// If it has an operand that is relative to the instruction pointer: the index of the displacement in its bytes, and the operand's address.
+    pub fn relative_operand(&self) -> Option<(usize, u64)> {
+        let displacement = self.operands().find_map(|operand| match operand {
+            Operand::MemDeref { base } | Operand::MemDerefMasked { base, .. } if base == RegSpec::RIP => Some(0),
+            Operand::Disp { base, disp } | Operand::DispMasked { base, disp, .. } if base == RegSpec::RIP => Some(disp),
+            _ => None,
+        })?;
+        // It follows the byte that names this addressing mode.
+        let is_it = |bytes: &[u8]| bytes[0] & 0xc7 == 5 && bytes[1..] == displacement.to_le_bytes();
+        let index = self.bytes.windows(5).position(is_it)? + 1;
+        Some((index, self.end().wrapping_add_signed(displacement.into())))
+    }
+
+    /// Its condition and target, if it is a direct jump.
+    #[inline]
+    pub fn jump(&self) -> Option<Jump> {
+        // These prefixes are hints.
+        let hints = self
+            .bytes
+            .iter()
+            .take_while(|byte| matches!(byte, 0x2e | 0x3e | 0xf2))
+            .count();
+        let (condition, distance) = match self.bytes[hints..] {
+            [code @ (0x70..=0x7f | 0xe0..=0xe3), distance] => (Some(code & 15), i32::from(distance as i8)),
+            [0xeb, distance] => (None, i32::from(distance as i8)),
+            [0x0f, code @ 0x80..=0x8f, a, b, c, d] => (Some(code & 15), i32::from_le_bytes([a, b, c, d])),
+            [0xe9, a, b, c, d] => (None, i32::from_le_bytes([a, b, c, d])),
+            _ => return None,
+        };
+        Some(Jump {
+            condition,
+            target: self.end().wrapping_add_signed(distance.into()),
+        })
+    }
+
+    /// Whether it jumps to an address that it computes.
+    pub fn is_indirect_jump(&self) -> bool {
+        self.decoded.opcode() == Opcode::JMP && self.jump().is_none()
+    }
+
+    /// Whether the next instruction can be reached from it.
+    pub fn falls_through(&self) -> bool {
+        !matches!(
+            self.decoded.opcode(),
+            Opcode::JMP | Opcode::RETURN | Opcode::UD2 | Opcode::HLT | Opcode::INT
+        )
+    }
+
+    /// Whether a loop that waits for another thread may have it. It neither writes memory nor counts.
+    pub fn may_poll(&self) -> bool {
+        use Opcode::*;
+        match self.decoded.opcode() {
+            CMP | TEST | BT | NOP => true,
+            MOV | MOVZX | MOVSX | MOVSXD | LEA | AND | OR | XOR | SHR => !self.decoded.operand(0).is_memory(),
+            _ => self.jump().is_some(),
+        }
+    }
+
+    /// Whether it does nothing, as the padding before the target of a jump.
+    pub fn is_padding(&self) -> bool {
+        self.decoded.opcode() == Opcode::NOP && self.bytes != PAUSE
+    }
+
+    /// Whether a stub can execute it. The unwinder must find a call where it was, and some jumps have no long form.
+    pub fn is_movable(&self) -> bool {
+        use Opcode::*;
+        !matches!(
+            self.decoded.opcode(),
+            CALL | CALLF | JMPF | LOOP | LOOPZ | LOOPNZ | JRCXZ | XBEGIN | INT | UD2
+        )
+    }
+}

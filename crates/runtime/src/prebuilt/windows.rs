@@ -1,0 +1,185 @@
+//! Chooses the instructions that each jump to a stub replaces.
+//!
+//! A *window* is a row of instructions with room for a jump. Control must enter it only at its start.
+
+use super::instruction::{self, Hook, HookKind, Instruction};
+use crate::base::loaded_file::LoadedFile;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+/// The bytes of a jump to a stub.
+pub const JUMP_SIZE: u64 = 5;
+
+/// Instructions that move to a stub.
+pub struct Window {
+    /// Their addresses.
+    pub code: Range<u64>,
+    /// Whether they begin a function that the library exports.
+    pub is_entry: bool,
+    /// The address of one among them that closes a [polling loop](closes_polling_loop).
+    pub poll: Option<u64>,
+}
+
+/// What all functions of a library together show.
+#[derive(Default)]
+pub struct Survey {
+    /// The starts of the functions that need hooks, ascending.
+    functions: Vec<u64>,
+    /// The targets of jumps from one function into the middle of another, ascending. Compilers move rare paths out of their functions.
+    targets: Vec<u64>,
+}
+
+impl Survey {
+    /// Decodes these functions, which are ascending.
+    pub fn of(functions: &[Range<u64>]) -> Survey {
+        let mut survey = Survey::default();
+        for function in functions {
+            let mut has_hooks = false;
+            for instruction in instruction::decode(function) {
+                has_hooks = has_hooks || instruction.hook().is_some();
+                let target = instruction.jump().map(|jump| jump.target);
+                survey
+                    .targets
+                    .extend(target.filter(|target| !function.contains(target)));
+            }
+            survey.functions.extend(has_hooks.then_some(function.start));
+        }
+        survey.targets.sort_unstable();
+        survey.targets.dedup();
+        survey
+    }
+
+    /// Whether an instruction of this function needs a hook.
+    pub fn has_hooks(&self, function: &Range<u64>) -> bool {
+        self.functions.binary_search(&function.start).is_ok()
+    }
+}
+
+impl Window {
+    /// Its instructions, each with the hooks that come before it.
+    pub fn steps(&self) -> impl Iterator<Item = (Instruction, [Option<Hook>; 2])> {
+        instruction::decode(&self.code).map(|instruction| {
+            let entry = (self.is_entry && instruction.start == self.code.start).then_some(HookKind::Entry);
+            let poll = (self.poll == Some(instruction.start)).then_some(HookKind::Poll);
+            let [entry, poll] = [entry, poll].map(|kind| Some(Hook::plain(kind?, instruction.start)));
+            let hooks = [entry, poll.or_else(|| instruction.hook())];
+            (instruction, hooks)
+        })
+    }
+}
+
+/// The addresses in a function to which its own code may jump, ascending.
+fn own_targets(instructions: &[Instruction], function: &Range<u64>, file: &LoadedFile) -> Vec<u64> {
+    let mut targets = Vec::from_iter(instructions.iter().filter_map(|one| Some(one.jump()?.target)));
+    let has_indirect_jump = instructions.iter().any(Instruction::is_indirect_jump);
+    let named = instructions.iter().filter_map(|one| Some(one.relative_operand()?.1));
+    // Any address that such a function names may be a label, or a table of offsets or addresses.
+    for table in named.filter(|_| has_indirect_jump) {
+        let entries = |size: usize| {
+            (table..)
+                .step_by(size)
+                .take_while(move |at| file.contains(*at) && file.contains(at + size as u64 - 1))
+        };
+        // SAFETY: bytes of a loaded segment.
+        let offsets =
+            entries(4).map(|at| table.wrapping_add_signed(unsafe { (at as *const i32).read_unaligned() }.into()));
+        // SAFETY: as above.
+        let addresses = entries(8).map(|at| unsafe { (at as *const u64).read_unaligned() });
+        let is_code = |target: &u64| file.is_code(*target);
+        targets.extend(
+            offsets
+                .take_while(is_code)
+                .chain(addresses.take_while(is_code))
+                .chain([table]),
+        );
+    }
+    targets.retain(|target| function.contains(target));
+    targets.sort_unstable();
+    targets
+}
+
+/// Whether the instruction with this index jumps back, and can be reached again by instructions that only poll. A thread would never leave
+/// such a loop if the one that it waits for is paused.
+fn closes_polling_loop(all: &[Instruction], last: usize) -> bool {
+    /// The most instructions that are followed.
+    const LIMIT: usize = 64;
+    let target = |index: usize| {
+        all.binary_search_by_key(&all[index].jump()?.target, |one| one.start)
+            .ok()
+    };
+    let mut reached = Vec::from_iter(target(last).filter(|first| *first <= last));
+    for next in 0..LIMIT {
+        let Some(&index) = reached.get(next) else { break };
+        if all.get(index).is_some_and(Instruction::may_poll) {
+            for successor in all[index]
+                .falls_through()
+                .then_some(index + 1)
+                .into_iter()
+                .chain(target(index))
+            {
+                reached.extend((!reached.contains(&successor)).then_some(successor));
+            }
+        }
+    }
+    reached.contains(&last)
+}
+
+/// The windows of a function, ascending. It has none if it holds bytes that are no instructions.
+pub fn of(function: &Range<u64>, is_entry: bool, survey: &Survey, file: &LoadedFile) -> Vec<Window> {
+    let all = Vec::from_iter(instruction::decode(function));
+    if all.last().map(Instruction::end) != Some(function.end) {
+        return Vec::new();
+    }
+    let targets = own_targets(&all, function, file);
+    // An exception's handler follows an instruction that does not fall through, or a call.
+    let is_interior = |index: usize| {
+        let is_target = |list: &[u64]| list.binary_search(&all[index].start).is_ok();
+        let is_reached_in_order = all[index - 1].falls_through() && !all[index - 1].is_padding();
+        !is_target(&targets) && !is_target(&survey.targets) && (is_reached_in_order || all[index].is_padding())
+    };
+    let is_window = |range: &Range<usize>| {
+        all.get(range.clone())
+            .is_some_and(|row| row.iter().all(Instruction::is_movable))
+            && all[range.end - 1].end() - all[range.start].start >= JUMP_SIZE
+            && (range.start + 1..range.end).all(is_interior)
+    };
+    let polls =
+        Vec::from_iter((0..all.len()).filter(|index| survey.has_hooks(function) && closes_polling_loop(&all, *index)));
+    let mut chosen: Vec<Range<usize>> = Vec::new();
+    for (index, instruction) in all.iter().enumerate() {
+        let free = chosen.last().map_or(0, |last| last.end);
+        let hook = instruction.hook();
+        if index < free || hook.is_none() && !(is_entry && index == 0) && polls.binary_search(&index).is_err() {
+            continue;
+        }
+        // The stub must see the return that makes a store the last one.
+        let least = index + 1 + usize::from(hook.is_some_and(|hook| hook.kind == HookKind::LastStore));
+        let reach = JUMP_SIZE as usize;
+        let rows = (free..=index)
+            .rev()
+            .take(reach)
+            .flat_map(|start| (least..least + reach).map(move |end| start..end));
+        let longer = || {
+            chosen
+                .last()
+                .map(|last| last.start..least)
+                .filter(|row| index < free + reach && is_window(row))
+        };
+        match rows.filter(is_window).min_by_key(|row| row.len()) {
+            Some(row) => chosen.push(row),
+            None => longer()
+                .into_iter()
+                .zip(chosen.last_mut())
+                .for_each(|(row, last)| *last = row),
+        }
+    }
+    let window = |row: Range<usize>| Window {
+        code: all[row.start].start..all[row.end - 1].end(),
+        is_entry: is_entry && row.start == 0,
+        poll: polls
+            .iter()
+            .find(|index| row.contains(index))
+            .map(|index| all[*index].start),
+    };
+    chosen.into_iter().map(window).collect()
+}
