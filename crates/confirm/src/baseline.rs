@@ -11,6 +11,7 @@ use crate::stage::Executor;
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
+use deadheat_wire::record::{Notice, UnseenPlace};
 use std::time::Duration;
 
 /// What the ordinary runs showed.
@@ -161,6 +162,14 @@ impl Baseline {
     /// Whether the baseline runs have one schedule and end with one exit status.
     pub fn is_steady(&self) -> bool {
         self.repeatable && self.status().is_some()
+    }
+
+    /// The rewritten libraries that a thread has entered while there were several.
+    pub fn entered_libraries(&self) -> impl Iterator<Item = &String> {
+        self.run.records.notices.iter().filter_map(|notice| match notice {
+            Notice::EnteredUnseen(UnseenPlace::File(library)) => Some(library),
+            _ => None,
+        })
     }
 
     /// Whether the program does not end by itself, so that the runtime ends its runs.

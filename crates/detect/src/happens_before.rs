@@ -206,8 +206,13 @@ impl HappensBefore {
         self.ensure(thread);
         let own = &mut self.threads[thread.index()];
         own.learn(&self.libraries.clocks, self.libraries.owner, false, &mut self.versions, &mut self.changes);
-        self.libraries.add(own, thread, false);
+        self.released_to_libraries(thread);
         self.advance(thread, false);
+    }
+
+    /// The thread is about to release an atomic variable, which a prebuilt library may read with a plain load.
+    pub fn released_to_libraries(&mut self, thread: ThreadId) {
+        self.libraries.add(&self.threads[thread.index()], thread, false);
     }
 
     /// The thread makes an acquire load of a location that unseen code may have written.

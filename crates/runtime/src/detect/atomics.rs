@@ -158,6 +158,13 @@ fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
     }
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(mut clocks) = crate::detect::clocks::clocks() {
+        if event.writes()
+            && event.order.releases()
+            && OBSERVER.purpose.get() == Purpose::Statements
+            && crate::prebuilt::exist()
+        {
+            clocks.released_to_libraries(t);
+        }
         clocks.atomic_end(t, &event);
         if fence.is_some() {
             clocks.fence(t, MemoryOrder::SequentiallyConsistent);

@@ -1,13 +1,15 @@
 //! What happens at the hooks in [prebuilt] libraries.
 //!
 //! A call of the library is a scheduling point, and has edges to other threads' calls with the same first argument. A locked instruction is
-//! a sequentially consistent atomic operation that cannot race. A `syscall` instruction is a call of the function of that name.
+//! a sequentially consistent atomic operation that cannot race. A `syscall` instruction is a call of the function of that name, and
+//! `rdtsc` counts the virtual clock's nanoseconds.
 
 use crate::base::frames::Frame;
 use crate::base::images::Image;
 use crate::base::{objects, python};
 use crate::detect::{atomics, clocks, unseen};
 use crate::direct::thread_states::{self, value};
+use crate::os::clock;
 use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
 use crate::sched::running::me;
 use crate::sched::state::{progress, scheduler};
@@ -19,11 +21,12 @@ use deadheat_model::{MemoryOrder, ObjectKind, Operation, SiteKind};
 
 /// The numbers of registers.
 const RAX: usize = 0;
+const RCX: usize = 1;
+const RDX: usize = 2;
 const RSP: usize = 4;
 const RBP: usize = 5;
 const RDI: usize = 7;
-const SYSTEM_CALL_ARGUMENTS: [usize; 6] = [RDI, 6, 2, 10, 8, 9];
-const SYSTEM_CALL_SIZE: u64 = 2;
+const SYSTEM_CALL_ARGUMENTS: [usize; 6] = [RDI, 6, RDX, 10, 8, 9];
 const RED_ZONE: u64 = 128;
 /// The values that may be addresses.
 const POINTERS: core::ops::Range<u64> = 1 << 16..1 << 47;
@@ -78,7 +81,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
     // SAFETY: the stub that has called holds its hook there.
     let hook = unsafe { (at as *const Hook).read_unaligned() };
     let is_alone = table::all().unjoined.get() == 0 || python::is_on();
-    if is_alone && hook.kind != HookKind::SystemCall {
+    if is_alone && !matches!(hook.kind, HookKind::SystemCall | HookKind::TimeStamp) {
         return;
     }
     let Some(t) = me() else { return };
@@ -90,6 +93,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
         stack,
     };
     let address = hook.address(&saved.registers);
+    let after_instruction = at + size_of::<Hook>() as u64 + u64::from(hook.size);
     match hook.kind {
         HookKind::Entry => call(t, frame, saved.registers[RDI]),
         HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
@@ -108,10 +112,21 @@ extern "C" fn dispatch(saved: &mut Saved) {
                 token::yield_spin(None);
             }
         }
+        HookKind::TimeStamp if python::is_on() => {}
+        HookKind::TimeStamp => {
+            clock::tick();
+            let cycles = clock::base(libc::CLOCK_MONOTONIC)
+                .unwrap_or(0)
+                .wrapping_add(clock::now());
+            (saved.registers[RAX], saved.registers[RDX]) = (cycles & u64::from(u32::MAX), cycles >> 32);
+            // The longer instruction also tells the processor.
+            saved.registers[RCX] *= u64::from(hook.size == 2);
+            saved.return_address = after_instruction;
+        }
         HookKind::SystemCall => {
             if let Some(result) = system_call(frame, &saved.registers) {
                 saved.registers[RAX] = result as u64;
-                saved.return_address = at + size_of::<Hook>() as u64 + SYSTEM_CALL_SIZE;
+                saved.return_address = after_instruction;
             }
         }
     }
@@ -138,6 +153,7 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
     {
         search.reaches_library(object);
     }
+    unseen::passes_library(t.id, callee.pc);
     token::point(Operation::Continue);
     unseen::passes_library(t.id, callee.pc);
 }

@@ -12,9 +12,9 @@ use core::ops::Range;
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
 
 /// Raise this when the choice of windows changes.
-const VERSION: u32 = 1;
-/// A window is stored as its distance from the start of the code, its length, and two marks.
-type Row = [[u8; 4]; 4];
+const VERSION: u32 = 2;
+/// A window is stored as its distance from the start of the code, its length, and three marks.
+type Row = [[u8; 4]; 5];
 
 /// The directory that holds those of the runs.
 static SCRATCH: Held<Vec<u8>> = Held::new(Vec::new());
@@ -27,7 +27,14 @@ pub fn locate(plan: &[u8]) {
 fn row(window: &Window, start: u64) -> Row {
     let Range { start: first, end } = window.code;
     let poll = window.poll.map_or(0, |poll| poll + 1 - first);
-    [first - start, end - first, poll, window.is_entry.into()].map(|field| (field as u32).to_le_bytes())
+    [
+        first - start,
+        end - first,
+        poll,
+        window.is_entry.into(),
+        window.follows_callback.into(),
+    ]
+    .map(|field| (field as u32).to_le_bytes())
 }
 
 fn window(row: &[u8], start: u64) -> Window {
@@ -37,6 +44,7 @@ fn window(row: &[u8], start: u64) -> Window {
         code: first..first + field(1),
         poll: field(2).checked_sub(1).map(|poll| first + poll),
         is_entry: field(3) != 0,
+        follows_callback: field(4) != 0,
     }
 }
 

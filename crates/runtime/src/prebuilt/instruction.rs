@@ -21,12 +21,14 @@ pub enum HookKind {
     CompareExchange,
     /// It stores 0 and its function returns, as the unlock of a spin lock does.
     LastStore,
-    /// It is a full fence.
+    /// It is a full fence, or follows an indirect call in a function that synchronises.
     Fence,
     /// It is a `pause`.
     Pause,
     /// It is the backward jump of a loop that may only poll memory.
     Poll,
+    /// It is an `rdtsc` or an `rdtscp`.
+    TimeStamp,
     /// It is a `syscall`.
     SystemCall,
 }
@@ -40,7 +42,7 @@ pub struct Hook {
     operand: Address,
     /// What the instruction does.
     pub kind: HookKind,
-    /// The bytes that it accesses.
+    /// The bytes that it accesses, or else its own.
     pub size: u8,
 }
 
@@ -128,6 +130,7 @@ impl Instruction {
         let (opcode, is_locked) = (self.decoded.opcode(), self.decoded.prefixes.lock());
         let kind = match opcode {
             SYSCALL => HookKind::SystemCall,
+            RDTSC | RDTSCP => HookKind::TimeStamp,
             MFENCE => HookKind::Fence,
             NOP if self.bytes == PAUSE => HookKind::Pause,
             MOV if self.next_byte == Some(RETURN_BYTE) && self.has_zero() => HookKind::LastStore,
@@ -138,7 +141,9 @@ impl Instruction {
             _ => return None,
         };
         let (operand, size) = match kind {
-            HookKind::SystemCall | HookKind::Fence | HookKind::Pause => Default::default(),
+            HookKind::SystemCall | HookKind::TimeStamp | HookKind::Fence | HookKind::Pause => {
+                (Address::default(), self.bytes.len() as u8)
+            }
             _ => (self.address()?, self.decoded.mem_size()?.bytes_size()?),
         };
         Some(Hook {
@@ -240,6 +245,11 @@ impl Instruction {
     /// Whether it jumps to an address that it computes.
     pub fn is_indirect_jump(&self) -> bool {
         self.decoded.opcode() == Opcode::JMP && self.jump().is_none()
+    }
+
+    /// Whether it calls a function through a register, so that it may call the program.
+    pub fn is_indirect_call(&self) -> bool {
+        self.decoded.opcode() == Opcode::CALL && self.bytes[0] != 0xe8 && self.relative_operand().is_none()
     }
 
     /// Whether the next instruction can be reached from it.

@@ -16,6 +16,8 @@ pub struct Window {
     pub code: Range<u64>,
     /// Whether they begin a function that the library exports.
     pub is_entry: bool,
+    /// Whether a callback may return to them.
+    pub follows_callback: bool,
     /// The address of one among them that closes a [polling loop](closes_polling_loop).
     pub poll: Option<u64>,
 }
@@ -59,7 +61,9 @@ impl Window {
     /// Its instructions, each with the hooks that come before it.
     pub fn steps(&self) -> impl Iterator<Item = (Instruction, [Option<Hook>; 2])> {
         instruction::decode(&self.code).map(|instruction| {
-            let entry = (self.is_entry && instruction.start == self.code.start).then_some(HookKind::Entry);
+            let is_first = instruction.start == self.code.start;
+            let entry = (self.is_entry && is_first).then_some(HookKind::Entry);
+            let entry = entry.or((self.follows_callback && is_first).then_some(HookKind::Fence));
             let poll = (self.poll == Some(instruction.start)).then_some(HookKind::Poll);
             let [entry, poll] = [entry, poll].map(|kind| Some(Hook::plain(kind?, instruction.start)));
             let hooks = [entry, poll.or_else(|| instruction.hook())];
@@ -145,11 +149,17 @@ pub fn of(function: &Range<u64>, is_entry: bool, survey: &Survey, file: &LoadedF
     };
     let polls =
         Vec::from_iter((0..all.len()).filter(|index| survey.has_hooks(function) && closes_polling_loop(&all, *index)));
+    let follows_callback = |index: usize| survey.has_hooks(function) && index > 0 && all[index - 1].is_indirect_call();
     let mut chosen: Vec<Range<usize>> = Vec::new();
     for (index, instruction) in all.iter().enumerate() {
         let free = chosen.last().map_or(0, |last| last.end);
         let hook = instruction.hook();
-        if index < free || hook.is_none() && !(is_entry && index == 0) && polls.binary_search(&index).is_err() {
+        if index < free
+            || hook.is_none()
+                && !(is_entry && index == 0)
+                && polls.binary_search(&index).is_err()
+                && !follows_callback(index)
+        {
             continue;
         }
         // The stub must see the return that makes a store the last one.
@@ -176,6 +186,7 @@ pub fn of(function: &Range<u64>, is_entry: bool, survey: &Survey, file: &LoadedF
     let window = |row: Range<usize>| Window {
         code: all[row.start].start..all[row.end - 1].end(),
         is_entry: is_entry && row.start == 0,
+        follows_callback: follows_callback(row.start),
         poll: polls
             .iter()
             .find(|index| row.contains(index))

@@ -2,7 +2,6 @@
 
 use deadheat_confirm::Baseline;
 use deadheat_report::notice::{BaselineNotice, Limit, Notice};
-use deadheat_wire::record::{self, UnseenPlace};
 
 /// Notices about the ordinary runs. One that is only assumed from a probe says nothing about the program's end.
 pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
@@ -48,16 +47,9 @@ pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
     if !baseline.repeatable {
         told.push(BaselineNotice::NotRepeatable.into());
     }
-    let mut entered = baseline.opaque_libraries.clone();
-    for notice in &baseline.run.records.notices {
-        if let record::Notice::EnteredUnseen(UnseenPlace::File(library)) = notice
-            && !entered.contains(library)
-        {
-            entered.push(library.clone());
-        }
-    }
+    let entered = std::collections::BTreeSet::from_iter(baseline.opaque_libraries.iter().chain(baseline.entered_libraries()));
     if !entered.is_empty() {
-        told.push(Limit::UninstrumentedLibraries(entered).into());
+        told.push(Limit::UninstrumentedLibraries(entered.into_iter().cloned().collect()).into());
     }
     if baseline.dying_children > 0 {
         told.push(BaselineNotice::ChildrenDie(baseline.dying_children).into());

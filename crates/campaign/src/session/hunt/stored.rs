@@ -119,7 +119,8 @@ impl Subject<'_> {
     pub(super) fn stored_case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
         let print = candidate.fingerprint();
         let mut targets = candidate.targets.clone();
-        targets.unordered = phase.sites.unordered_proves();
+        // Beside a prebuilt library the lack of an order rarely shows, and looking for it takes a trap at each entry.
+        targets.unordered = phase.sites.unordered_proves() && (candidate.precise || self.baseline.entered_libraries().next().is_none());
         let mut case = Case::new(targets);
         // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
         if candidate.precise && case.targets.unordered {
