@@ -23,6 +23,7 @@ mod linking;
 mod misuse;
 mod openmp;
 mod oracles;
+mod prebuilt;
 mod programs;
 mod python;
 mod rc11;

@@ -64,3 +64,12 @@ fn a_run_leaves_no_registration_file() {
     let (status, told) = place.run(&["hunt", "--", "./registered"]);
     assert_eq!(status, 0, "{told}");
 }
+
+#[test]
+fn libgomp_orders_the_same_without_a_tool_interface() {
+    let place = Place::new("openmp-gnu");
+    place.build_with("cc", "regions.c", PROGRAM, &["--frontend=gcc", "-O1", "-fopenmp"]);
+    let (status, told) = place.run(&["hunt", "--budget", "10m", "--", "./regions"]);
+    assert!(status == 1 && told.contains("on global `lost`"), "{told}");
+    assert!(told.contains("\n1 real") && told.contains("\ncomplete"), "{told}");
+}

@@ -96,6 +96,11 @@ fn check_library(name: &str, build: &str, link: &[&str], file: &str) {
 
     for mode in ["published", "volatile", "callback", "awaited"] {
         let (status, report) = hunt(&place, &["./program", mode]);
+        // A shared library is rewritten, so its part in a hand-off by an atomic variable is seen.
+        if mode != "volatile" && file.ends_with(".so") {
+            assert_eq!((status, &report["stats"]["complete"]), (0, &json!(true)), "{report}");
+            continue;
+        }
         let unproven = &report["findings"][0]["unproven"];
         assert_eq!(
             (status, &unproven["reason"]),
@@ -106,7 +111,7 @@ fn check_library(name: &str, build: &str, link: &[&str], file: &str) {
         let remaining = json!([{"reason": "unproven-races", "count": 1}]);
         assert_eq!(report["stats"]["remaining"], remaining, "{mode}");
     }
-    let (_, output) = place.run(&["hunt", "--", "./program", "awaited"]);
+    let (_, output) = place.run(&["hunt", "--", "./program", "volatile"]);
     let listed = ["F1 suspected data race", "unseen code may order them", "\nincomplete"];
     assert!(listed.iter().all(|part| output.contains(part)), "{output}");
 }

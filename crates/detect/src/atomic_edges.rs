@@ -251,6 +251,31 @@ impl HappensBefore {
         }
     }
 
+    /// The thread has released the lock word at this address by a store that was not reported.
+    pub fn unlocked_unseen(&mut self, thread: ThreadId, address: u64) {
+        let word = self.atomics.words(address & !7).iter().find(|word| word.address == address);
+        if let Some(size) = word.filter(|word| word.holder == Some(thread)).map(|word| word.size) {
+            let (kind, order, before) = (AtomicKind::Store, MemoryOrder::Release, Some(u64::MAX));
+            self.atomic(thread, AtomicEvent { address, size, kind, order, before });
+        }
+    }
+
+    /// An operation follows in a program with prebuilt libraries. They may read what it releases with a plain load. If it acquires a value
+    /// that no atomic operation has written, that may come from a plain store of theirs.
+    pub fn beside_libraries(&mut self, thread: ThreadId, event: &AtomicEvent) {
+        self.ensure(thread);
+        let is_written = |(granule, mask)| {
+            let place = self.atomics.place(granule);
+            place.is_some_and(|place| self.atomics.at(place).releases(mask).next().is_some())
+        };
+        if event.reads() && event.effective_order().acquires() && event.before != Some(0) && !event.parts().any(is_written) {
+            self.acquire_libraries(thread);
+        }
+        if event.writes() && event.order.releases() {
+            self.release_to_libraries(thread);
+        }
+    }
+
     /// Words known to be hand-made locks from an earlier run of the same execution.
     pub fn know_lock_words(&mut self, words: &[u64]) {
         self.known_words.extend(words);

@@ -204,14 +204,17 @@ impl HappensBefore {
     /// The thread is in a prebuilt library, which may order it after all that were in one before. Like a lock, that gives no hybrid edge.
     pub fn passed_library(&mut self, thread: ThreadId) {
         self.ensure(thread);
-        let own = &mut self.threads[thread.index()];
-        own.learn(&self.libraries.clocks, self.libraries.owner, false, &mut self.versions, &mut self.changes);
-        self.released_to_libraries(thread);
+        self.acquire_libraries(thread);
+        self.release_to_libraries(thread);
         self.advance(thread, false);
     }
 
-    /// The thread is about to release an atomic variable, which a prebuilt library may read with a plain load.
-    pub fn released_to_libraries(&mut self, thread: ThreadId) {
+    pub(crate) fn acquire_libraries(&mut self, thread: ThreadId) {
+        let (own, release) = (&mut self.threads[thread.index()], &self.libraries);
+        own.learn(&release.clocks, release.owner, false, &mut self.versions, &mut self.changes);
+    }
+
+    pub(crate) fn release_to_libraries(&mut self, thread: ThreadId) {
         self.libraries.add(&self.threads[thread.index()], thread, false);
     }
 

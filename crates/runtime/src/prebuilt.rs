@@ -122,7 +122,8 @@ fn addresses<'a>(symbols: impl Iterator<Item = (&'a [u8], u64)>) -> Vec<u64> {
 
 /// The windows of a library for any program, ascending.
 fn all_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<Window> {
-    let (functions, entries) = (unwind::functions_beside(code.start), addresses(file.definitions()));
+    let (mut functions, entries) = (unwind::functions_beside(code.start), addresses(file.definitions()));
+    windows::add_padding(&mut functions);
     let survey = Survey::of(&functions);
     let of_function = |function: &Range<u64>| {
         let is_entry = entries.binary_search(&function.start).is_ok();

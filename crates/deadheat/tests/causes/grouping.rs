@@ -76,6 +76,28 @@ fn a_statement_that_outlives_the_blocks_which_one_function_frees_is_one_finding(
 }
 
 #[test]
+fn a_lock_cycle_is_not_blamed_on_a_race_in_its_function() {
+    const BOTH: &str = "#include <pthread.h>
+        pthread_mutex_t locks[3]; int total;
+        static void *guarded(void *unused) { pthread_mutex_lock(locks + 2); total++; pthread_mutex_unlock(locks + 2); return 0; }
+        static void *work(void *is_second) {
+            if (is_second) total++;
+            pthread_mutex_lock(locks + !is_second);
+            pthread_mutex_lock(locks + !!is_second);
+            pthread_mutex_unlock(locks), pthread_mutex_unlock(locks + 1);
+            return 0;
+        }
+        int main(void) {
+            pthread_t threads[3];
+            for (long n = 0; n < 3; n++) pthread_create(threads + n, 0, n < 2 ? work : guarded, (void *)n);
+            for (int n = 0; n < 3; n++) pthread_join(threads[n], 0);
+        }";
+    let place = Place::new("causes-cycle");
+    place.build("both", BOTH);
+    assert_findings(&hunt(&place, "-- ./both").1, 2);
+}
+
+#[test]
 fn a_wake_up_that_is_lost_in_a_function_without_its_lock_belongs_to_the_race() {
     let place = Place::new("causes-signal");
     place.build("signal", include_str!("subjects/unlocked_signal.c"));

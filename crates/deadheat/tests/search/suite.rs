@@ -375,3 +375,26 @@ fn a_test_whose_runs_need_a_new_network_or_a_new_process_pays_for_that() {
     assert!(spent("search-cost-network", connect) > 4.0 * plain);
     assert!(spent("search-cost-status", r#"fopen("/proc/self/status", "r")"#) > 2.0 * plain);
 }
+
+#[test]
+fn a_reader_runs_between_two_writes_to_a_socket() {
+    const SHORT_READ: &str = r#"
+#include <assert.h>
+#include <pthread.h>
+#include <sys/socket.h>
+#include <unistd.h>
+int ends[2];
+static void *writer(void *unused) { write(ends[0], "ab", 2); write(ends[0], "cd", 2); return unused; }
+int main(void) {
+    char message[4];
+    pthread_t thread;
+    void *volatile costly = __builtin_malloc(24 << 20);
+    socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+    pthread_create(&thread, 0, writer, 0);
+    assert(read(ends[1], message, 4) == 4);
+    pthread_join(thread, 0);
+}
+"#;
+    let suite = test(&project_of("search-short-read", SHORT_READ, true), &["--filter", "t3"]);
+    assert_eq!(column(&suite, "status"), ["findings"]);
+}

@@ -10,7 +10,7 @@ use super::origin::{LockName, blamed, unlocked_and_locked, variable_path};
 use super::same_family;
 use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
 use crate::frame::{is_same_line, is_same_place, user_frame};
-use deadheat_model::{AccessKind, HarmKind, MisuseKind, Verdict};
+use deadheat_model::{AccessKind, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 
 /// A function, with the name of its file.
@@ -291,7 +291,9 @@ impl<'a> Race<'a> {
         };
         // A function that lacks a mutex also signals without it, so a wake-up can be lost.
         let lockless = self.missing.as_ref().and_then(|missing| missing.functions.first());
-        let is_lockless = |frame: &Frame| !failure.threads.is_empty() && lockless == Some(&function(frame));
+        let is_cycle = failure.kind == FindingKind::Deadlock;
+        let is_lockless =
+            |frame: &Frame| !failure.threads.is_empty() && !is_cycle && lockless == Some(&function(frame));
         let swapped = failure.swapped_stacks();
         if swapped
             .iter()

@@ -143,6 +143,9 @@ fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
     }
     let fence = weak::before(&mut clocks, t, site, &mut event);
     view::report_writes(&mut clocks);
+    if OBSERVER.purpose.get() == Purpose::Statements && crate::prebuilt::exist() {
+        clocks.beside_libraries(t, &event);
+    }
     let context = clocks.atomic_begin(t, &event);
     if OBSERVER.purpose.get() == Purpose::Granules {
         granules::atomic(&mut clocks, context, &event, site.id.index.into());
@@ -158,13 +161,6 @@ fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
     }
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(mut clocks) = crate::detect::clocks::clocks() {
-        if event.writes()
-            && event.order.releases()
-            && OBSERVER.purpose.get() == Purpose::Statements
-            && crate::prebuilt::exist()
-        {
-            clocks.released_to_libraries(t);
-        }
         clocks.atomic_end(t, &event);
         if fence.is_some() {
             clocks.fence(t, MemoryOrder::SequentiallyConsistent);

@@ -398,7 +398,9 @@ fn gone(addr: u64, len: u64, freed: bool) {
 /// `to` holds the token now.
 pub fn switched(to: ThreadId) {
     refill();
-    unseen::switched(OBSERVER.running.replace(to), to);
+    let from = OBSERVER.running.replace(to);
+    crate::detect::library_order::switched(from, to);
+    unseen::switched(from, to);
     functions::switched(to);
     refresh(to);
 }

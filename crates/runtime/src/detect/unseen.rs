@@ -12,10 +12,8 @@ use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
 use crate::base::sys::sys;
 use crate::base::{report, settings};
-use crate::detect::refresh::change_clocks;
 use crate::detect::{clocks, single_run, weak};
 use crate::direct::unordered;
-use crate::prebuilt::{self, Library};
 use crate::sched::running;
 use crate::site::Site;
 use crate::site::machine_sites::watch_machine_accesses;
@@ -140,24 +138,6 @@ pub fn at_assembly(thread: ThreadId, site: &Site) {
     }
 }
 
-/// The thread is at this address, which may be in a prebuilt library.
-///
-/// No run can prove a race by the lack of an order if both threads were in such code between its accesses. So the pair is not precise, and
-/// gets directed runs like one that a lock has ordered.
-pub fn passes_library(thread: ThreadId, address: u64) {
-    let is_new =
-        |library: &mut Library| (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone());
-    let Some(new) = prebuilt::with_library(address, is_new) else {
-        return;
-    };
-    if let Some(name) = new {
-        report::write(&Record::Notice(Notice::EnteredUnseen(UnseenPlace::File(name))));
-    }
-    if clocks::OBSERVER.purpose.get() == clocks::Purpose::Statements {
-        change_clocks(thread, |clocks| clocks.passed_library(thread));
-    }
-}
-
 /// Whether the running thread may be in such code.
 #[inline(always)]
 pub fn is_inside() -> bool {
@@ -180,11 +160,6 @@ pub fn before_access(thread: ThreadId) {
 /// `to` holds the token now, and runs on this kernel thread.
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
-    if prebuilt::exist() && from != to {
-        [from, to]
-            .into_iter()
-            .for_each(|thread| passes_library(thread, table::frame_of(thread).pc));
-    }
     if traps::exist() {
         STATE.entries_in_slice.set(0);
         if IS_INSIDE.load(Relaxed) {
@@ -216,7 +191,9 @@ pub fn while_lifted(patch: impl FnOnce()) {
 fn enter(thread: ThreadId, place: UnseenPlace) {
     order(thread);
     let reported = &mut *STATE.reported.borrow_mut();
-    if (clocks::looks_for_unordered() || single_run::is_on()) && !reported.contains(&place) {
+    // Every library runs its destructors at the end.
+    let is_exiting = crate::sched::state::scheduler().is_exiting.get() && !single_run::is_on() && !reported.is_empty();
+    if (clocks::looks_for_unordered() || single_run::is_on()) && !is_exiting && !reported.contains(&place) {
         reported.push(place.clone());
         report::write(&Record::Notice(Notice::EnteredUnseen(place)));
     }

@@ -17,6 +17,7 @@ use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{ObjectKind, Operation};
+use deadheat_wire::record;
 use libc::{c_int, timespec};
 
 const ALL: u32 = u32::MAX;
@@ -188,6 +189,15 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
             return Some(result);
         }
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
+            // The word may be gone unless the thread holds it, so the detector is asked first.
+            let is_held = |held: &record::Held| held.kind == ObjectKind::LockWord && held.object.address == call.address;
+            if crate::prebuilt::contains(t.frame.get().pc)
+                && crate::detect::clocks::held(t.id).iter().any(is_held)
+                // SAFETY: a word that is held is mapped.
+                && unsafe { word(call.address) }.load(Relaxed) == 0
+            {
+                crate::detect::library_order::wakes_after_unlock(t.id, call.address);
+            }
             systematic::intends(t, modelled(call, Intent::FutexWake(call.value)));
             point(release);
             futex_wake(t, call.address, call.value, bits(call))

@@ -7,7 +7,7 @@
 use crate::base::frames::Frame;
 use crate::base::images::Image;
 use crate::base::{objects, python};
-use crate::detect::{atomics, clocks, unseen};
+use crate::detect::{atomics, clocks, library_order};
 use crate::direct::thread_states::{self, value};
 use crate::os::clock;
 use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
@@ -99,10 +99,10 @@ extern "C" fn dispatch(saved: &mut Saved) {
         HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
             t.frame.set(frame);
             update(t, &hook, address, saved.registers[RAX]);
-            unseen::passes_library(t.id, hook.pc);
+            library_order::passes(t.id, hook.pc);
         }
         HookKind::LastStore => unlock(t, address, hook.size),
-        HookKind::Fence => unseen::passes_library(t.id, hook.pc),
+        HookKind::Fence => library_order::passes(t.id, hook.pc),
         HookKind::Pause | HookKind::Poll => {
             t.polls
                 .update(|count| count + if hook.kind == HookKind::Pause { PAUSE } else { 1 });
@@ -153,9 +153,9 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
     {
         search.reaches_library(object);
     }
-    unseen::passes_library(t.id, callee.pc);
+    library_order::passes(t.id, callee.pc);
     token::point(Operation::Continue);
-    unseen::passes_library(t.id, callee.pc);
+    library_order::passes(t.id, callee.pc);
 }
 
 /// A locked instruction follows. If it is a compare-exchange, it expects the low bytes of `expected`.

@@ -12,7 +12,7 @@ use core::ops::Range;
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
 
 /// Raise this when the choice of windows changes.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 /// A window is stored as its distance from the start of the code, its length, and three marks.
 type Row = [[u8; 4]; 5];
 

@@ -72,6 +72,15 @@ impl Window {
     }
 }
 
+/// Extends each of these ascending functions by the padding after it. A short one has no room for a jump without that.
+pub fn add_padding(functions: &mut [Range<u64>]) {
+    for index in 1..functions.len() {
+        let gap = functions[index - 1].end..functions[index].start.max(functions[index - 1].end);
+        let padding = instruction::decode(&gap).take_while(Instruction::is_padding).last();
+        functions[index - 1].end = padding.map_or(gap.start, |last| last.end());
+    }
+}
+
 /// The addresses in a function to which its own code may jump, ascending.
 fn own_targets(instructions: &[Instruction], function: &Range<u64>, file: &LoadedFile) -> Vec<u64> {
     let mut targets = Vec::from_iter(instructions.iter().filter_map(|one| Some(one.jump()?.target)));

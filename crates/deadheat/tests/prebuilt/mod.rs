@@ -1,0 +1,118 @@
+//! Programs that synchronise through a prebuilt library, which the runtime rewrites.
+
+use crate::programs::{Place, text};
+use std::process::Command;
+
+fn project(name: &str) -> Place {
+    let place = Place::new(name);
+    place.write("library.c", include_str!("library.c"));
+    place.write("idle.c", "int idle;");
+    for (source, library) in [("library.c", "libsync.so"), ("idle.c", "libidle.so")] {
+        let mut gcc = Command::new("gcc");
+        gcc.args(["-O2", "-s", "-shared", "-fPIC", "-Wl,--build-id", source, "-o", library]);
+        assert!(gcc.current_dir(place.join("")).status().unwrap().success());
+    }
+    let flags = ["-O1", "-L.", "-Wl,--no-as-needed,-rpath,$ORIGIN", "-lsync", "-lidle"];
+    place.build_with("cc", "program.c", include_str!("program.c"), &flags);
+    place
+}
+
+/// The exit status and the output of a hunt that compares runs in place with others.
+fn hunt(place: &Place, arguments: &[&str]) -> (i32, String) {
+    let mut tool = place.tool(&[
+        "hunt",
+        "--budget",
+        "10m",
+        "--no-reuse",
+        "--store",
+        arguments[0],
+        "--",
+        "./program",
+    ]);
+    tool.env("DEADHEAT_CACHE", place.join("cache"))
+        .env("DEADHEAT_IN_PLACE", "check");
+    let output = tool.args(arguments).output().unwrap();
+    (output.status.code().unwrap(), text(&output))
+}
+
+fn assert_has(report: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(report.contains(part), "{part}: {report}");
+    }
+}
+
+#[test]
+fn correct_programs_are_complete_and_only_the_entered_library_is_named() {
+    let place = project("prebuilt-correct");
+    for mode in ["mutexes", "spin-locks", "hand-off", "cycles"] {
+        let (status, report) = hunt(&place, &[mode]);
+        assert_has(&report, &["\ncomplete: ", "libsync.so"]);
+        assert!(
+            status == 0 && !report.contains("libidle") && !report.contains("F1"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_deadlock_names_the_call_the_lock_and_its_holder() {
+    let place = project("prebuilt-deadlocks");
+    let holder = "thread T1 waits for lock `first`, which the main thread holds";
+    assert_has(
+        &hunt(&place, &["Mutexes"]).1,
+        &["harmful deadlock", holder, "inside `mutex_lock`"],
+    );
+    let (_, report) = place.run(&["hunt", "--budget", "10m", "--fail-fast", "--", "./program", "Sleeping"]);
+    assert_has(
+        &report,
+        &["harmful deadlock", "waits for lock `first`, which thread T1 holds"],
+    );
+}
+
+#[test]
+fn an_access_after_an_unlock_races_with_one_under_the_lock() {
+    let place = project("prebuilt-races");
+    for mode in ["Race", "Unlocked"] {
+        let parts = [
+            "real data race on global `data`",
+            "holding lock `first`",
+            "holding no lock",
+        ];
+        assert_has(&hunt(&place, &[mode]).1, &parts);
+    }
+}
+
+#[test]
+fn another_thread_runs_between_two_calls_that_have_no_atomic_instruction() {
+    let place = project("prebuilt-calls");
+    assert_has(&hunt(&place, &["Take"]).1, &["harmful", "take(&first) == 0"]);
+}
+
+#[test]
+fn rewritten_code_computes_the_same_with_no_cache_a_full_one_or_a_damaged_one() {
+    let place = project("prebuilt-cache");
+    let native = text(&Command::new(place.join("program")).arg("x").output().unwrap());
+    let check = || {
+        let (status, report) = hunt(&place, &["x", native.trim()]);
+        assert!(status == 0 && report.contains("\ncomplete: "), "{report}");
+    };
+    check();
+    check();
+    let files = Vec::from_iter(
+        std::fs::read_dir(place.join("cache/libraries"))
+            .unwrap()
+            .map(|file| file.unwrap().path()),
+    );
+    let whole = Vec::from_iter(files.iter().map(|file| std::fs::read(file).unwrap()));
+    assert!(whole.iter().any(|bytes| bytes.len() > 200));
+    for (file, bytes) in files.iter().zip(&whole) {
+        std::fs::write(file, [&[bytes[0] ^ 1], &bytes[1..]].concat()).unwrap();
+    }
+    check();
+    assert!(
+        files
+            .iter()
+            .zip(&whole)
+            .all(|(file, bytes)| std::fs::read(file).unwrap() == *bytes)
+    );
+}
