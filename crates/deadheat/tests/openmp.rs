@@ -66,6 +66,16 @@ fn a_run_leaves_no_registration_file() {
 }
 
 #[test]
+fn threads_of_libgomp_meet_at_the_one_element_that_their_chunks_share() {
+    let place = Place::new("openmp-boundary");
+    let source = "int cells[3000];\nint main(void) {\n\
+        #pragma omp parallel for\n for (int i = 1; i < 3000; i++) cells[i] += cells[i - 1] + 1;\n}\n";
+    place.build_with("cc", "boundary.c", source, &["--frontend=gcc", "-O1", "-fopenmp"]);
+    let (status, told) = place.run(&["hunt", "--budget", "10m", "--fail-fast", "--", "./boundary"]);
+    assert!(status == 1 && told.contains("data race on global `cells["), "{told}");
+}
+
+#[test]
 fn libgomp_orders_the_same_without_a_tool_interface() {
     let place = Place::new("openmp-gnu");
     place.build_with("cc", "regions.c", PROGRAM, &["--frontend=gcc", "-O1", "-fopenmp"]);

@@ -42,6 +42,8 @@ pub struct Parameters {
     /// Whose thread goes first where the two statements meet: the first one's or the second's; by a coin if that is not
     /// said, or both name the same sites. The other thread is held back as long as it can be.
     pub first_goes_first: Option<bool>,
+    /// Threads are postponed only before accesses to this address. Two loops over an array may share a single element.
+    pub address: Option<u64>,
 }
 
 /// Brings two threads to the pair at once.
@@ -51,6 +53,7 @@ pub struct RaceDirected {
     meetings: Meetings,
     flip: Option<u32>,
     first_goes_first: Option<bool>,
+    address: Option<u64>,
     held: HeldBack,
     last: Option<ThreadId>,
     /// Postponements so far.
@@ -78,12 +81,14 @@ impl RaceDirected {
             flip,
             last,
             first_goes_first,
+            address,
         } = parameters;
         RaceDirected {
             pair,
             meetings: Meetings::default(),
             flip,
             first_goes_first,
+            address,
             held: HeldBack::new(seed, switch, postponements, patience).with_last(last),
             last,
             postponed: 0,
@@ -141,7 +146,8 @@ impl RaceDirected {
     fn passes(&mut self, access: &Access) -> bool {
         self.held
             .note_address(access.thread, statement(access.site), access.bytes.start);
-        let passes = self.held.passes(access.thread, statement(access.site));
+        let is_elsewhere = self.address.is_some_and(|address| address.wrapping_sub(access.bytes.start) >= access.bytes.len);
+        let passes = is_elsewhere || self.held.passes(access.thread, statement(access.site));
         if passes {
             self.held.passed();
         }

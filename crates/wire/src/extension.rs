@@ -42,6 +42,8 @@ pub struct Third {
     pub has_try_lock_edges: bool,
     /// After about this many scheduling points, near deadlines no longer wait for the threads that run. That is a stall. 0 for never.
     pub hurries_after: u64,
+    /// A run that is directed at a race postpones threads only before accesses to this address.
+    pub postpones_at: Option<u64>,
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

@@ -84,6 +84,7 @@ impl Rules {
         if let Policy::RaceDirected { last, .. } = &mut plan.policy {
             *last = case.last;
         }
+        plan.extension.third.postpones_at = case.address.filter(|_| number % WALK == 1 && case.met == 0);
         plan
     }
 
@@ -190,6 +191,8 @@ pub struct Case {
     pub suspicious: Arc<[SiteId]>,
     /// What decided a run that left the pair unordered, locks counted: the first try.
     pub seen: Option<Scheduling>,
+    /// An address at which the pair has conflicted, if only a meeting can prove it.
+    pub address: Option<u64>,
     /// Tries so far.
     pub tries: u32,
     /// Tries in which the pair met.

@@ -64,6 +64,7 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             flip: *flip,
             last: *last,
             first_goes_first: sooner.map(|side| side == Side::First),
+            address: plan.extension.third.postpones_at,
         }),
         Policy::CycleDirected {
             seed,

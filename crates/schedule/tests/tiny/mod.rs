@@ -29,6 +29,7 @@ pub fn pair(first: u32, second: u32) -> RacingPair {
 /// The paper's algorithm: a walk that picks at random at every statement.
 pub fn by_the_paper(seed: u64) -> Parameters {
     Parameters {
+        address: None,
         seed,
         switch: 1024,
         postponements: 100,

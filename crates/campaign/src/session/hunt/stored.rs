@@ -122,6 +122,8 @@ impl Subject<'_> {
         // Beside a prebuilt library the lack of an order rarely shows, and looking for it takes a trap at each entry.
         targets.unordered = phase.sites.unordered_proves() && (candidate.precise || self.baseline.entered_libraries().next().is_none());
         let mut case = Case::new(targets);
+        let starts = [&candidate.pair.first, &candidate.pair.second].map(|witness| witness.access.bytes.start);
+        case.address = starts.into_iter().max().filter(|_| !case.targets.unordered);
         // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
         if candidate.precise && case.targets.unordered {
             case.seen = candidate.context.schedule.clone();
