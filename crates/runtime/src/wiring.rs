@@ -135,6 +135,7 @@ impl Observer for Runtime {
     fn libraries_loaded(images: &[Image]) {
         self_check::self_check(images);
         self_check::libraries(images);
+        crate::detect::unseen::while_lifted(|| crate::intercept::library_hooks::attach(images));
     }
 
     fn is_stuck(stuck: Stuck<'_>) {

@@ -76,7 +76,6 @@ fn rescan() {
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
     if !opaque.is_empty() {
-        unseen::while_lifted(|| super::library_hooks::attach(&images));
         crate::os::inside::unseen_code();
     }
     unseen::add_libraries(&images, &opaque);
