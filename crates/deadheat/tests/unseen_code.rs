@@ -97,7 +97,7 @@ fn check_library(name: &str, build: &str, link: &[&str], file: &str) {
     for mode in ["published", "volatile", "callback", "awaited"] {
         let (status, report) = hunt(&place, &["./program", mode]);
         // A shared library is rewritten, so its part in a hand-off by an atomic variable is seen.
-        if mode != "volatile" && file.ends_with(".so") {
+        if ["published", "awaited"].contains(&mode) && file.ends_with(".so") {
             assert_eq!((status, &report["stats"]["complete"]), (0, &json!(true)), "{report}");
             continue;
         }

@@ -3,7 +3,7 @@
 //! The weights approximate nanoseconds of CPU time on a current x86-64 machine. They need not be accurate. A weight that
 //! is too low makes a hunt take longer, one that is too high gives it fewer optional runs, and neither changes between machines.
 
-use crate::work::Work;
+use crate::work::{RareWork, Work};
 use serde::{Deserialize, Serialize};
 
 /// A cost, in units of about a microsecond.
@@ -26,6 +26,8 @@ pub struct Counts {
     pub sites: u64,
     /// The most atomic variables that had a state of their own at once. Each one costs memory and cache misses.
     pub atomics: u64,
+    /// Events that few runs have.
+    pub rare: RareWork,
     /// The rest.
     pub work: Work,
 }
@@ -55,7 +57,7 @@ impl Counts {
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
             // Packets leave state in the run's network, so the program is started again for each such run.
-            (work.connections.min(1), [6_000_000 + 200 * self.sites; 2]),
+            (self.rare.connections.min(1), [6_000_000 + 200 * self.sites; 2]),
             (self.threads, [30_000, 40_000]),
             (self.steps, [60, 200]),
             (self.switches, [500, 1_000]),
@@ -69,7 +71,7 @@ impl Counts {
             (work.range_bytes / 16, [1, 3]),
             (work.transfers, [2_000, 2_000]),
             (work.read_bytes, [60, 60]),
-            (work.traps, [40_000, 40_000]),
+            (self.rare.traps, [40_000, 40_000]),
         ];
         let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
         products.into_iter().fold(0, u64::saturating_add) / 1000

@@ -19,6 +19,11 @@ pub struct Work {
     pub transfers: u64,
     /// The bytes that those calls read. They stand for the work of uninstrumented code, such as a compression library.
     pub read_bytes: u64,
+}
+
+/// Rare events of one process that cost much. They are apart from [`Work`], whose layout is released.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RareWork {
     /// Connections that it has opened over IP, and datagrams that it has addressed.
     pub connections: u64,
     /// The traps of unseen code that it has hit. Each takes a signal, and changes the protection of a whole library twice.

@@ -134,6 +134,8 @@ pub enum Record {
     Channel(Channel),
     /// The most atomic variables of a process that had a state of their own at once.
     AtomicVariables(u64),
+    /// What a process did beside its [`Record::Work`].
+    RareWork(deadheat_model::work::RareWork),
 }
 
 /// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.

@@ -163,6 +163,8 @@ pub struct Records {
     pub tries_locks: bool,
     /// The sum of [`Record::AtomicVariables`].
     pub atomic_variables: u64,
+    /// The sum of [`Record::RareWork`].
+    pub rare_work: deadheat_model::work::RareWork,
     /// The sum of [`Record::RepeatedSteps`].
     pub repeated_steps: u64,
     /// What the user should know.
@@ -333,6 +335,10 @@ impl Records {
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
             Record::AtomicVariables(count) => self.atomic_variables += count,
+            Record::RareWork(rare) => {
+                self.rare_work.connections += rare.connections;
+                self.rare_work.traps += rare.traps;
+            }
             Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::TriesLocks => self.tries_locks = true,
             Record::Work(work) => self.work.push(work),

@@ -41,6 +41,11 @@ static REGION: Region = Region {
     free: UnsafeCell::new([0; CLASSES]),
 };
 
+/// Whether this address is in the runtime's own memory.
+pub fn contains(address: u64) -> bool {
+    (BASE..BASE + SIZE).contains(&(address as usize))
+}
+
 /// The addresses from which no block was taken yet.
 pub fn unused() -> core::ops::Range<u64> {
     REGION.next.load(Relaxed) as u64..REGION.end.load(Relaxed) as u64

@@ -2,7 +2,7 @@
 
 use crate::base::held::Shared;
 use core::cell::Cell;
-use deadheat_model::work::Work;
+use deadheat_model::work::{RareWork, Work};
 
 static WORK: Shared<Cell<Work>> = Shared::cell(Work {
     allocations: 0,
@@ -12,6 +12,9 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
     range_bytes: 0,
     transfers: 0,
     read_bytes: 0,
+});
+
+static RARE: Shared<Cell<RareWork>> = Shared::cell(RareWork {
     connections: 0,
     traps: 0,
 });
@@ -46,9 +49,15 @@ pub fn total() -> Work {
     WORK.get()
 }
 
+/// The rare events so far, if there were any.
+pub fn rare() -> Option<RareWork> {
+    Some(RARE.get()).filter(|rare| *rare != RareWork::default())
+}
+
 /// A child process begins with no work of its own.
 pub fn reset() {
     WORK.take();
+    RARE.take();
     REPEATED_STEPS.take();
 }
 
@@ -91,12 +100,18 @@ pub fn transfer(read: isize) {
 
 /// An IP socket is connected, or sends to an address.
 pub fn connection() {
-    count(|work| work.connections += 1);
+    RARE.update(|rare| RareWork {
+        connections: rare.connections + 1,
+        ..rare
+    });
 }
 
 /// A trap of unseen code was hit.
 pub fn trap() {
-    count(|work| work.traps += 1);
+    RARE.update(|rare| RareWork {
+        traps: rare.traps + 1,
+        ..rare
+    });
 }
 
 /// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.

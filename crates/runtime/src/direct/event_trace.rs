@@ -164,6 +164,8 @@ fn push(
     };
     if !is_compared() {
         event.stack = stuck::stack(t);
+        // The frames of a thread that ends are dead, and may hold the runtime's pointers.
+        event.stack.retain(|address| !crate::base::region::contains(*address));
         step_details::begin(t, trace.count.get() as u32 - 1, access, &event.stack);
         event.stack.truncate(FRAMES);
         memory::tell(object.map(|(_, object)| object));

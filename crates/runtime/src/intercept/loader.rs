@@ -75,13 +75,14 @@ fn rescan() {
     registration::attach_all();
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
-    if !opaque.is_empty() {
+    let not_rewritten = crate::base::system_libraries::not_rewritten(&images, &opaque);
+    if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
     }
     unseen::add_libraries(&images, &opaque);
     // One note covers all libraries of a Python program.
     if !crate::base::python::is_on() {
-        for library in crate::base::system_libraries::not_rewritten(&images, &opaque) {
+        for library in not_rewritten {
             let why = "it was not built with deadheat".into();
             report::write(&Record::Notice(Notice::Unwatched { library, why }));
         }

@@ -106,6 +106,10 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 not_modelled::not_modelled("io_uring_setup");
                 return None;
             }
+            libc::SYS_io_setup => {
+                crate::os::inside::unseen_code();
+                return None;
+            }
             libc::SYS_arch_prctl => {
                 if crate::sched::running::me().is_some() {
                     super::segments::refuse_gs(fd);

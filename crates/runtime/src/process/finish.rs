@@ -49,6 +49,9 @@ pub fn record(how: EndKind, place: Option<Place>) {
     if let Some(count) = crate::detect::clocks::clocks().map(|clocks| clocks.atomic_variables()) {
         report::write(&Record::AtomicVariables(count));
     }
+    if let Some(rare) = crate::base::work::rare() {
+        report::write(&Record::RareWork(rare));
+    }
     report::write(&Record::Work(crate::base::work::total()));
     report::write(&Record::Ended(Ended {
         how,

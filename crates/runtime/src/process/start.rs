@@ -169,10 +169,11 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     let is_checked = checked.is_some();
     let images = checked.unwrap_or_else(images::loaded);
     let opaque = crate::base::system_libraries::opaque(&images);
-    if !opaque.is_empty() {
+    let not_rewritten = crate::base::system_libraries::not_rewritten(&images, &opaque);
+    if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
     }
-    crate::os::family::announce(None, crate::base::system_libraries::not_rewritten(&images, &opaque));
+    crate::os::family::announce(None, not_rewritten);
     libraries(&images);
     if !is_checked {
         self_check(&images);

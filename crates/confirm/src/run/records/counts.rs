@@ -15,6 +15,7 @@ impl Records {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
+            rare: self.rare_work,
             processes: Some((self.processes.len() + self.helpers.len()) as u64)
                 .filter(|count| *count > 1 || self.used.iter().any(|used| shows_threads(used)))
                 .unwrap_or(0),
@@ -37,8 +38,6 @@ impl Records {
             total.range_bytes = total.range_bytes.saturating_add(work.range_bytes);
             total.transfers += work.transfers;
             total.read_bytes += work.read_bytes;
-            total.traps += work.traps;
-            total.connections += work.connections;
         }
         counts
     }
@@ -46,6 +45,14 @@ impl Records {
 
 /// Whether it is a file in which a process sees its kernel threads.
 fn shows_threads(used: &Use) -> bool {
-    let is_shown = |name: &[u8]| name.starts_with(b"stat") || name.starts_with(b"task");
-    matches!(used, Use::File(_, path) if path.strip_prefix(b"/proc/self/").is_some_and(is_shown))
+    let Use::File(_, path) = used else { return false };
+    let mut parts = path
+        .strip_prefix(b"/proc/")
+        .unwrap_or_default()
+        .split(|byte| *byte == b'/');
+    let is_process = |name: &[u8]| name == b"self" || name.iter().all(u8::is_ascii_digit);
+    parts.next().is_some_and(is_process)
+        && parts
+            .next()
+            .is_some_and(|name| name.starts_with(b"stat") || name == b"task")
 }

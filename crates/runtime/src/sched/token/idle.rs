@@ -102,6 +102,7 @@ impl Scheduler {
     /// The cost of this process so far.
     fn cost(&self) -> u64 {
         let counts = Counts {
+            rare: crate::base::work::rare().unwrap_or_default(),
             threads: table::all().count().into(),
             steps: self.step.get(),
             switches: self.trail.switched.get(),
