@@ -326,7 +326,8 @@ pub struct Started {
     pub program: String,
     /// Whether address randomisation is off, so that addresses repeat.
     pub fixed_addresses: bool,
-    /// Shared libraries without sites whose synchronisation would be unseen (not libc and its kin), apart from those that report [`Notice::EnteredUnseen`].
+    /// The uninstrumented shared libraries that may synchronise unseen. The C and C++ runtime libraries are left out,
+    /// and so are the libraries that report [`Notice::EnteredUnseen`].
     pub opaque_libraries: Vec<String>,
 }
 
