@@ -95,6 +95,11 @@ const FULL_PACKAGES: &[Package] = &[
         shows: "/usr/bin/chromium",
         purpose: "the browser test of the HTML report",
     },
+    Package {
+        name: "qtbase5-dev",
+        shows: "/usr/include/x86_64-linux-gnu/qt5/QtTest",
+        purpose: "the test of Qt's locks and test framework",
+    },
 ];
 
 /// What some cases need, each with a part of their names.
@@ -203,6 +208,11 @@ const TEST_PACKAGES: &[Package] = &[
         name: "libgtest-dev",
         shows: "/usr/include/gtest/gtest.h",
         purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "libglib2.0-dev",
+        shows: "/usr/include/glib-2.0/glib.h",
+        purpose: "the test of GLib's locks and test framework",
     },
     Package {
         name: "doctest-dev",

@@ -11,7 +11,7 @@ use crate::stage::Executor;
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
-use deadheat_wire::record::{Notice, UnseenPlace};
+use deadheat_wire::record::Notice;
 use std::time::Duration;
 
 /// What the ordinary runs showed.
@@ -166,10 +166,7 @@ impl Baseline {
 
     /// The rewritten libraries that a thread has entered while there were several.
     pub fn entered_libraries(&self) -> impl Iterator<Item = &String> {
-        self.run.records.notices.iter().filter_map(|notice| match notice {
-            Notice::EnteredUnseen(UnseenPlace::File(library)) => Some(library),
-            _ => None,
-        })
+        self.run.records.notices.iter().filter_map(Notice::entered_file)
     }
 
     /// Whether the program does not end by itself, so that the runtime ends its runs.

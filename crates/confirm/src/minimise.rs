@@ -435,7 +435,9 @@ impl Minimiser<'_> {
         minimal: &mut Minimal,
     ) -> Result<(), RunError> {
         let (mut clean, mut passing) = (0, None);
-        for (n, needed) in kept.iter().enumerate().rev().take(MAX_LEFT_OUT) {
+        // Costly runs leave most switches in place, and cannot try many of those either.
+        let most = (DECISIVE * self.runs.max(1) as usize).min(MAX_LEFT_OUT);
+        for (n, needed) in kept.iter().enumerate().rev().take(most) {
             if (self.stop)() {
                 break;
             }

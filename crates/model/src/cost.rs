@@ -53,7 +53,7 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 17] = [
+        let terms: [(u64, [u64; 2]); 20] = [
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
             // Packets leave state in the run's network, so the program is started again for each such run.
@@ -72,6 +72,9 @@ impl Counts {
             (work.transfers, [2_000, 2_000]),
             (work.read_bytes, [60, 60]),
             (self.rare.traps, [40_000, 40_000]),
+            (self.rare.hooks, [150, 250]),
+            (self.rare.libraries * (1 + 3 * self.processes), [80_000; 2]),
+            (self.rare.opened_libraries, [1_500_000; 2]),
         ];
         let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
         products.into_iter().fold(0, u64::saturating_add) / 1000

@@ -28,4 +28,10 @@ pub struct RareWork {
     pub connections: u64,
     /// The traps of unseen code that it has hit. Each takes a signal, and changes the protection of a whole library twice.
     pub traps: u64,
+    /// The hooks of prebuilt libraries that it has passed. They stand for the work of those libraries.
+    pub hooks: u64,
+    /// The prebuilt libraries that it has loaded. They often prevent a snapshot, so that each run starts them again.
+    pub libraries: u64,
+    /// Its calls of `dlopen` that have loaded such libraries. Those are rewritten in each run.
+    pub opened_libraries: u64,
 }

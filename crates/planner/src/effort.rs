@@ -37,6 +37,12 @@ pub(crate) struct Table {
 }
 
 impl Effort {
+    /// The directed runs that each of this many candidates gets, however costly they are.
+    pub fn least_tries(self, candidates: usize) -> u32 {
+        let table = self.table();
+        (table.min_directed_runs / candidates.max(1) as u32).max(table.min_tries)
+    }
+
     pub(crate) const fn table(self) -> Table {
         let normal = Table {
             allowance: 500_000,
@@ -119,8 +125,8 @@ impl Settings {
         };
         let max = match unproven {
             (Allowance::Limited(runs), candidates) => {
-                let runs = (allowances * runs).max(table.min_directed_runs) as usize;
-                ((runs / candidates.max(1)) as u32).max(table.min_tries).min(self.tries)
+                let affordable = allowances * runs / candidates.max(1) as u32;
+                affordable.max(self.effort.least_tries(candidates)).min(self.tries)
             }
             (Allowance::Unlimited, _) => self.tries,
         };
@@ -196,6 +202,11 @@ impl Allowance {
             Allowance::Limited(runs) => runs,
             Allowance::Unlimited => MAX_RUNS,
         }
+    }
+
+    /// Whether a second run would not fit into a step.
+    pub fn is_least(self) -> bool {
+        self == Allowance::Limited(1)
     }
 
     pub(crate) fn is_cheap(self) -> bool {

@@ -21,6 +21,8 @@ pub struct Search {
     pub occurrences_tested: u64,
     /// Candidates that a tested hand-off resolved.
     pub hand_offs: u32,
+    /// Candidates that a prebuilt library may order, and that none of their directed runs showed.
+    pub beside_libraries: u32,
     /// Runs in which atomic loads could read old values.
     pub weak_runs: u32,
     /// The stale reads and spurious failures in them.

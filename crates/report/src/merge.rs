@@ -114,6 +114,7 @@ impl Search {
             occurrences,
             occurrences_tested,
             hand_offs,
+            beside_libraries,
             quiet_schedules,
             edges_shared,
             edges_in_runtime,
@@ -134,6 +135,7 @@ impl Search {
         self.occurrences += occurrences;
         self.occurrences_tested += occurrences_tested;
         self.hand_offs += hand_offs;
+        self.beside_libraries += beside_libraries;
         // An input with one thread needs no quiet schedules, so the minimum would mislead.
         self.quiet_schedules = self.quiet_schedules.max(quiet_schedules);
     }

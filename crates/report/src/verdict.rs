@@ -106,10 +106,19 @@ fn coverage(stats: &Stats, verbose: bool) -> String {
     });
     let resolved = stats.candidates.saturating_sub(open.unwrap_or(0));
     let candidates = count(stats.candidates.into(), "candidate");
-    parts.push(match (stats.candidates, search.hand_offs) {
+    let ways = [
+        (search.hand_offs, "by tested hand-offs"),
+        (search.beside_libraries, "that a prebuilt library may order"),
+    ];
+    let ways = Vec::from_iter(
+        ways.iter()
+            .filter(|way| way.0 > 0)
+            .map(|(number, way)| format!("{number} {way}")),
+    );
+    parts.push(match (stats.candidates, &ways[..]) {
         (0, _) => "no candidates".into(),
-        (_, 0) => format!("{resolved} of {candidates} resolved"),
-        (_, hand_offs) => format!("{resolved} of {candidates} resolved ({hand_offs} by tested hand-offs)"),
+        (_, []) => format!("{resolved} of {candidates} resolved"),
+        _ => format!("{resolved} of {candidates} resolved ({})", ways.join(", ")),
     });
     if search.edges > 0 && !verbose {
         let tested = search.edges_reversed + search.edges_forced;

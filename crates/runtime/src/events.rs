@@ -124,7 +124,7 @@ interface! {
     fn handler_changed_errno(t: &Thread, handler: usize);
 
     /// `dlopen` has returned, and these files are loaded.
-    fn libraries_loaded(images: &[Image]);
+    fn libraries_loaded(images: &[Image], opened: u64);
     /// The run goes no further, and ends next.
     fn is_stuck(stuck: Stuck<'_>);
     /// The run ends.

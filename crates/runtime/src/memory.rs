@@ -13,6 +13,7 @@ use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
 use crate::base::maps;
 use crate::base::sys::sys;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -136,12 +137,28 @@ fn mapped(address: u64) -> Option<Memory> {
     if loaded_at(address).is_some() {
         return None;
     }
-    maps::at(address, |mapping| Memory::Mapping {
-        start: mapping.range.start,
-        len: mapping.range.end - mapping.range.start,
-        path: String::from_utf8_lossy(if mapping.name.starts_with(b"/") { mapping.name } else { b"" }).into(),
-        offset: mapping.offset,
+    let asked = MAPPINGS.borrow().range(..=address).next_back().map(|(start, end)| *start..*end);
+    maps::at(address, |mapping| {
+        let path = if mapping.name.starts_with(b"/") { mapping.name } else { b"" };
+        let asked = asked.clone().filter(|range| path.is_empty() && range.contains(&address));
+        let range = asked.unwrap_or(mapping.range);
+        Memory::Mapping {
+            start: range.start,
+            len: range.end - range.start,
+            path: String::from_utf8_lossy(path).into(),
+            offset: mapping.offset,
+        }
     })
+}
+
+/// The ends of the mappings that the program has asked for, by their starts. The kernel joins neighbours, and not alike in every run.
+static MAPPINGS: Held<BTreeMap<u64, u64>> = Held::new(BTreeMap::new());
+
+/// The program has mapped this range.
+pub fn note_mapping(range: Range<u64>) {
+    let mappings = &mut *MAPPINGS.borrow_mut();
+    mappings.extract_if(range.clone(), |_, _| true).for_each(drop);
+    mappings.insert(range.start, range.end);
 }
 
 /// The frame of a thread that holds an address of its stack, and the one below it, whose arguments may lie there.

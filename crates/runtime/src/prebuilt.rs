@@ -14,7 +14,7 @@ pub use stubs::HOOK_OFFSET;
 use crate::base::held::Held;
 use crate::base::images::Image;
 use crate::base::loaded_file::LoadedFile;
-use crate::base::{near, system_libraries};
+use crate::base::{near, system_libraries, work};
 use crate::memory::unwind;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -57,15 +57,29 @@ pub fn contains(address: u64) -> bool {
     with_library(address, |_| ()).is_some()
 }
 
-/// Rewrites those of the loaded files that need it and have not had it. Their stubs call `entry`.
-pub fn rewrite(images: &[Image], entry: u64) {
-    let is_new = |image: &&Image| image.code.first().is_some_and(|code| !contains(code.start));
-    let new = Vec::from_iter(
-        images
-            .iter()
-            .filter(is_new)
-            .filter(|image| system_libraries::is_prebuilt(image)),
-    );
+fn is_rewritten(image: &Image) -> bool {
+    image.code.first().is_some_and(|code| contains(code.start))
+}
+
+/// Those of the `opaque` libraries that do not tell when a thread enters them.
+pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
+    let is_silent = |image: &&Image| opaque.contains(&image.name) && !is_rewritten(image);
+    images
+        .iter()
+        .filter(is_silent)
+        .map(|image| image.name.clone())
+        .collect()
+}
+
+/// Whether this loaded file may still need [`rewrite`].
+pub fn is_due(image: &Image) -> bool {
+    !image.code.is_empty() && !is_rewritten(image) && system_libraries::is_prebuilt(image)
+}
+
+/// Rewrites those of the loaded files that need it. Their stubs call `entry`. `opened` is the bias of a file that `dlopen` has just
+/// returned. The program may call any of its functions, though it imports none.
+pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
+    let new = Vec::from_iter(images.iter().filter(|image| is_due(image)));
     if new.is_empty() {
         return;
     }
@@ -83,18 +97,29 @@ pub fn rewrite(images: &[Image], entry: u64) {
             continue;
         };
         // The C library calls an allocator while it holds locks of its own, so no thread may be paused there.
-        if !file.definitions().any(|(name, _)| name == b"malloc") {
-            let is_called =
-                |name: &&[u8]| !system_libraries::is_language_runtime(image) && imports.binary_search(name).is_ok();
-            let called = addresses(file.definitions().filter(|(name, _)| is_called(name)));
-            let mut windows = cache::windows(file.build_id(), &code, || all_windows(file, &code));
-            windows.retain_mut(|window| {
-                let was_entry = window.is_entry;
-                window.is_entry &= called.binary_search(&window.code.start).is_ok();
-                was_entry == window.is_entry || window.steps().any(|(_, hooks)| hooks[1].is_some())
-            });
-            plans.push(windows);
+        if file.definitions().any(|(name, _)| name == b"malloc") {
+            continue;
         }
+        let is_called = |name: &[u8]| opened == Some(image.bias) || imports.binary_search(&name).is_ok();
+        let mut called = addresses(file.definitions().filter(|(name, _)| is_called(name)));
+        called.retain(|address| code.contains(address) && !system_libraries::is_language_runtime(image));
+        let mut windows = cache::windows(file.build_id(), &code, || all_windows(file, &code));
+        let has_hook = |address: &u64| {
+            windows
+                .binary_search_by_key(address, |window| window.code.start)
+                .is_ok()
+        };
+        // Without unwind tables, its functions cannot be found.
+        if !called.is_empty() && !called.iter().any(has_hook) {
+            continue;
+        }
+        windows.retain_mut(|window| {
+            let was_entry = window.is_entry;
+            window.is_entry &= called.binary_search(&window.code.start).is_ok();
+            was_entry == window.is_entry || window.steps().any(|(_, hooks)| hooks[1].is_some())
+        });
+        plans.push(windows);
+        work::count_rare(|rare| &mut rare.libraries);
         let libraries = &mut *LIBRARIES.borrow_mut();
         let (name, at) = (
             image.name.clone(),
@@ -108,6 +133,9 @@ pub fn rewrite(images: &[Image], entry: u64) {
                 was_entered: false,
             },
         );
+    }
+    if opened.is_some() && !plans.is_empty() {
+        work::count_rare(|rare| &mut rare.opened_libraries);
     }
     plans.retain(|windows| !windows.is_empty());
     install(&plans, entry);

@@ -132,10 +132,10 @@ impl Observer for Runtime {
         hazards::spoiled_errno(t, handler);
     }
 
-    fn libraries_loaded(images: &[Image]) {
+    fn libraries_loaded(images: &[Image], opened: u64) {
         self_check::self_check(images);
         self_check::libraries(images);
-        crate::detect::unseen::while_lifted(|| crate::intercept::library_hooks::attach(images));
+        crate::intercept::library_hooks::attach(images, Some(opened));
     }
 
     fn is_stuck(stuck: Stuck<'_>) {

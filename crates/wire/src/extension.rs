@@ -44,6 +44,8 @@ pub struct Third {
     pub hurries_after: u64,
     /// A run that is directed at a race postpones threads only before accesses to this address.
     pub postpones_at: Option<u64>,
+    /// In a run that lasts longer than this, work is a stall even under a [`StallLimit`] without fast steps.
+    pub overdue_ns: Option<u64>,
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

@@ -632,6 +632,16 @@ pub enum Notice {
     ReadsRandomness,
 }
 
+impl Notice {
+    /// The file whose unseen code a thread has entered, if it tells that.
+    pub fn entered_file(&self) -> Option<&String> {
+        match self {
+            Notice::EnteredUnseen(UnseenPlace::File(file)) => Some(file),
+            _ => None,
+        }
+    }
+}
+
 /// Code whose synchronisation the runtime cannot see.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UnseenPlace {

@@ -111,7 +111,7 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
         extension.third.max_cost,
         extension.third.hurries_after,
     ) = (None, 0, 0, 0);
-    extension.third.postpones_at = None;
+    (extension.third.postpones_at, extension.third.overdue_ns) = (None, None);
     (extension.second.varies_wake_ups, extension.second.script) = (false, None);
     if let Some(weak) = &mut extension.weak {
         (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());

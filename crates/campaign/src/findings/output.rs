@@ -6,8 +6,8 @@ use deadheat_confirm::{Outcome, Run};
 /// The most lines, and the most characters of each.
 const LINES: usize = 8;
 const COLUMNS: usize = 200;
-/// How test frameworks begin the message of a failed check: GoogleTest, Catch2, doctest.
-const FAILED_CHECK: [&str; 3] = [": Failure", ": FAILED:", ": ERROR: "];
+/// How test frameworks begin the message of a failed check: GoogleTest, Catch2, doctest, Qt Test.
+const FAILED_CHECK: [&str; 4] = [": Failure", ": FAILED:", ": ERROR: ", "FAIL!  : "];
 
 /// The number of panics and failed checks that a run has printed.
 pub fn announced_failures(run: &Run) -> usize {

@@ -105,6 +105,11 @@ impl Limits {
         self.notices.iter().filter_map(place).collect()
     }
 
+    /// The rewritten libraries that a thread has entered in some run.
+    pub fn entered_libraries(&self) -> impl Iterator<Item = &String> {
+        self.notices.iter().filter_map(Notice::entered_file)
+    }
+
     /// All of them as notices of the report.
     pub fn told(&self) -> Vec<deadheat_report::Notice> {
         let outside = (self.outside > 0).then_some(Limit::NoShadow(self.outside));

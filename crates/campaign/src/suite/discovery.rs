@@ -7,8 +7,10 @@ mod catch2;
 mod ctest;
 mod doctest;
 mod framework;
+mod glib;
 mod gtest;
 mod meson;
+mod qt;
 mod scripts;
 mod wildcard;
 

@@ -11,6 +11,10 @@ pub enum Framework {
     Catch2V3,
     /// doctest.
     Doctest,
+    /// Qt Test.
+    QtTest,
+    /// GLib's `g_test_run`.
+    Glib,
     /// Rust's own.
     Libtest,
     /// A cargo target with `harness = false`, which may imitate libtest.

@@ -26,7 +26,7 @@ impl Minimiser<'_> {
             let limit = judge.stall_limit(run);
             // The same switches may do without the stall, where the policy that chose them takes another course.
             if !(self.stop)()
-                && let Some(minimal) = self.minimise(&plan.clone().with_stall_limit(limit), run, &showing)?
+                && let Some(minimal) = self.minimise(&judge.limited(plan, limit), run, &showing)?
                 && !has_long_stall(&minimal.run)
             {
                 return self.repeated(judge, &minimal.plan, &minimal.run, &showing);
@@ -58,7 +58,7 @@ impl Minimiser<'_> {
         let ns = (known_ns - known_ns / STEP_DIVISOR).max(TOLERATED_NS);
         for example in examples.iter().take_while(|_| !(self.stop)()) {
             let limit = judge.stall_limit(&example.run);
-            let plan = example.plan.clone().with_stall_limit(StallLimit { ns, ..limit });
+            let plan = judge.limited(&example.plan, StallLimit { ns, ..limit });
             let run = self.executor.run(&plan)?;
             if showing.by(&run) && stall_ns(&run) <= ns {
                 return self.repeated(judge, &plan, &run, showing);
@@ -73,7 +73,7 @@ impl Minimiser<'_> {
         if limit.fast_steps > 0 {
             return self.repeated(judge, plan, run, showing);
         }
-        let plan = plan.clone().with_stall_limit(StallLimit { ns: u64::MAX, ..limit });
+        let plan = judge.limited(plan, StallLimit { ns: u64::MAX, ..limit });
         let run = self.executor.run(&plan)?;
         match showing.by(&run) {
             true => self.repeated(judge, &plan, &run, showing),
@@ -81,12 +81,13 @@ impl Minimiser<'_> {
         }
     }
 
-    /// The run if it repeats, minimised unless that makes its stall longer.
+    /// The run if it repeats, minimised unless that makes its stall longer. A timing assumption of very long runs is not minimised.
     fn repeated(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Shown>, RunError> {
         let Some(mut shown) = judge.happened(plan, run)? else {
             return Ok(None);
         };
         if !(self.stop)()
+            && (self.runs > 1 || !has_long_stall(run))
             && let Some(minimal) = self.minimise(plan, run, showing)?
             && (!has_long_stall(&minimal.run) || stall_ms(&minimal.run) <= stall_ms(run))
         {

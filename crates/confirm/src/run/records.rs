@@ -338,6 +338,9 @@ impl Records {
             Record::RareWork(rare) => {
                 self.rare_work.connections += rare.connections;
                 self.rare_work.traps += rare.traps;
+                self.rare_work.hooks += rare.hooks;
+                self.rare_work.libraries += rare.libraries;
+                self.rare_work.opened_libraries += rare.opened_libraries;
             }
             Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::TriesLocks => self.tries_locks = true,

@@ -11,6 +11,9 @@ use crate::verdict::judge::Judge;
 use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::Plan;
 
+/// A program that works until a deadline takes at most this many times as long as its baseline run, under any schedule.
+const MAX_SLOWDOWN: u64 = 4;
+
 impl Judge<'_> {
     /// The failure of a run as a finding of its own, if it has one that repeats and needs no long stall. It may be the failure
     /// of another run: that of the same plan with stalls limited.
@@ -42,7 +45,22 @@ impl Judge<'_> {
         }
         self.executor.ends.stalled.note(plan, run);
         let is_limited = plan.extension.second.stall_limit.is_some();
-        (!is_limited).then(|| plan.clone().with_stall_limit(self.stall_limit(run)))
+        (!is_limited).then(|| self.limited(plan, self.stall_limit(run)))
+    }
+
+    /// The plan with this limit.
+    pub fn limited(&self, plan: &Plan, limit: StallLimit) -> Plan {
+        let (mut plan, records) = (plan.clone().with_stall_limit(limit), &self.baseline.run.records);
+        let usual = records
+            .ended
+            .iter()
+            .chain(&records.children)
+            .map(|end| end.virtual_ns)
+            .max();
+        if limit.fast_steps == 0 {
+            plan.extension.third.overdue_ns = usual.map(|ns| ns.saturating_mul(MAX_SLOWDOWN));
+        }
+        plan
     }
 
     /// The limit under which a run of about this length has no long stall.

@@ -10,8 +10,8 @@ use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{Case, meetings};
 use crate::verdict::judge::Judge;
-use deadheat_model::{Evidence, SiteId};
-use deadheat_wire::plan::{Plan, Targets};
+use deadheat_model::{Evidence, SiteId, ThreadId};
+use deadheat_wire::plan::{Plan, Policy, Targets};
 
 impl Judge<'_> {
     /// Tries the cases together until each was shown, is settled or had `until` tries, or `stop` says so.
@@ -35,6 +35,44 @@ impl Judge<'_> {
             turn.iter_mut().for_each(|case| case.settle(self.rules));
         }
         Ok(())
+    }
+
+    /// One run for proofs alone. Where all threads wait at statements, `held` stays at its own while the others pass theirs.
+    pub fn prove_together(&self, cases: &mut [&mut Case], held: ThreadId) -> Result<(), RunError> {
+        let mut plan = self.rules.directed(&joined(cases), 0);
+        if let Policy::RaceDirected { last, .. } = &mut plan.policy {
+            *last = Some(held);
+        }
+        self.run_for_proofs(cases, &plan).map(drop)
+    }
+
+    /// The first tries of a case for a proof alone, with plans that `restrict` may shorten.
+    pub fn prove_in_tries(&self, case: &mut Case, tries: u32, restrict: impl Fn(Plan) -> Plan) -> Result<(), RunError> {
+        let mut tried = case.clone();
+        while tried.tries < tries && case.shown.is_none() {
+            let plan = restrict(self.rules.try_plan(&tried));
+            if let Some(run) = self.run_for_proofs(&mut [case], &plan)? {
+                tried.note_directed(&plan, &run, false, false);
+            }
+            tried.tries += 1;
+        }
+        Ok(())
+    }
+
+    /// The run counts as a try only of the cases that it shows, so it resolves none.
+    fn run_for_proofs(&self, cases: &mut [&mut Case], plan: &Plan) -> Result<Option<Run>, RunError> {
+        let Some(run) = self.executor.try_run(plan)?.filter(|run| !Outcome::of(run).inconclusive()) else {
+            return Ok(None);
+        };
+        let is_shared = cases.len() > 1;
+        for case in cases {
+            let hits = case.hits;
+            self.credit(case, plan, &run)?;
+            if case.hits > hits {
+                (case.tries, case.together, case.reached) = (case.tries + 1, case.together + u32::from(is_shared), true);
+            }
+        }
+        Ok(Some(run))
     }
 
     fn attempt_together(&self, cases: &mut [&mut Case], number: u32) -> Result<(), RunError> {

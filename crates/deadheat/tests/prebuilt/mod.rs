@@ -1,16 +1,29 @@
 //! Programs that synchronise through a prebuilt library, which the runtime rewrites.
 
+mod frameworks;
+
 use crate::programs::{Place, text};
 use std::process::Command;
 
 fn project(name: &str) -> Place {
+    project_with(name, &[])
+}
+
+/// The library is built with these further options.
+fn project_with(name: &str, options: &[&str]) -> Place {
     let place = Place::new(name);
     place.write("library.c", include_str!("library.c"));
     place.write("idle.c", "int idle;");
     for (source, library) in [("library.c", "libsync.so"), ("idle.c", "libidle.so")] {
         let mut gcc = Command::new("gcc");
         gcc.args(["-O2", "-s", "-shared", "-fPIC", "-Wl,--build-id", source, "-o", library]);
-        assert!(gcc.current_dir(place.join("")).status().unwrap().success());
+        assert!(
+            gcc.args(options)
+                .current_dir(place.join(""))
+                .status()
+                .unwrap()
+                .success()
+        );
     }
     let flags = ["-O1", "-L.", "-Wl,--no-as-needed,-rpath,$ORIGIN", "-lsync", "-lidle"];
     place.build_with("cc", "program.c", include_str!("program.c"), &flags);
@@ -115,4 +128,65 @@ fn rewritten_code_computes_the_same_with_no_cache_a_full_one_or_a_damaged_one() 
             .zip(&whole)
             .all(|(file, bytes)| std::fs::read(file).unwrap() == *bytes)
     );
+}
+
+#[test]
+fn a_pair_that_only_plain_stores_of_the_library_order_is_counted() {
+    let (_, report) = hunt(&project("prebuilt-counted"), &["hand-off"]);
+    assert_has(&report, &["1 suspected", "(1 that a prebuilt library may order)"]);
+}
+
+#[test]
+fn a_library_without_unwind_tables_stays_unseen_code() {
+    let place = project_with("prebuilt-no-tables", &["-fno-asynchronous-unwind-tables"]);
+    let parts = ["uninstrumented libraries", "unseen code may order them", "\nincomplete"];
+    assert_has(&hunt(&place, &["hand-off"]).1, &parts);
+}
+
+#[test]
+fn the_functions_of_a_library_that_the_program_opens_are_scheduling_points() {
+    let place = project("prebuilt-plug-in");
+    let source = r#"
+        #include <assert.h>
+        #include <dlfcn.h>
+        #include <pthread.h>
+        static int (*peek)(int *), (*take)(int *), slot;
+        static void *work(void *unused) {
+            if (peek(&slot) == 0) assert(take(&slot) == 0);
+            return unused;
+        }
+        int main(void) {
+            void *library = dlopen("./libsync.so", RTLD_NOW);
+            peek = dlsym(library, "peek"), take = dlsym(library, "take");
+            pthread_t thread;
+            pthread_create(&thread, 0, work, 0);
+            work(0);
+            pthread_join(thread, 0);
+        }"#;
+    place.build("program", source);
+    assert_has(
+        &hunt(&place, &["opened"]).1,
+        &["harmful", "take(&slot) == 0", "libsync.so"],
+    );
+}
+
+#[test]
+fn one_race_among_many_hand_offs_of_the_library_is_proven_within_the_price() {
+    let place = project("prebuilt-groups");
+    let flags = ["-O1", "-L.", "-Wl,-rpath,$ORIGIN", "-lsync"];
+    place.build_with("cc", "many.c", include_str!("many.c"), &flags);
+    for arguments in [&[][..], &["--", "late"]] {
+        let (_, report) = place.run(&[&["test", "--no-reuse", "./many"], arguments].concat());
+        assert_has(
+            &report,
+            &["real data race on global `unguarded`", "\n1 real", "\nchecked: "],
+        );
+    }
+}
+
+#[test]
+fn a_thread_that_yields_between_locks_of_the_library_does_not_seem_to_hang() {
+    let place = project("prebuilt-yields");
+    let (_, report) = place.run(&["test", "--effort=quick", "./program", "--", "yields"]);
+    assert_has(&report, &["1 test: 1 clean"]);
 }

@@ -42,6 +42,9 @@ static void work(int is_main) {
     case 'T':
         if (peek(&first) == 0) assert(take(&first) == 0);
         break;
+    case 'y':
+        for (int round = 0; round < 500000 && is_main; round++) mutex_lock(&first), sched_yield(), mutex_unlock(&first);
+        break;
     case 'c':
         for (unsigned long end = cycles() + 1000000; cycles() < end;) sched_yield();
         break;

@@ -398,3 +398,41 @@ int main(void) {
     let suite = test(&project_of("search-short-read", SHORT_READ, true), &["--filter", "t3"]);
     assert_eq!(column(&suite, "status"), ["findings"]);
 }
+
+#[test]
+fn a_very_long_test_gets_only_the_proof_of_its_race_unless_it_has_a_budget() {
+    let source = SOURCE.replace(
+        "pthread_t a, b;",
+        "pthread_t a, b; void *volatile block = malloc(2000 << 20);",
+    );
+    let place = project_of("suite-long-race", &source, true);
+    let text = |options: &[&str]| {
+        place
+            .run(&[&["test", ".", "--no-reuse", "--filter", "t11"], options].concat())
+            .1
+    };
+    let (priced, with_budget) = (text(&[]), text(&["--budget", "10m"]));
+    assert!(
+        priced.contains("\n1 real") && priced.contains("not run in both orders"),
+        "{priced}"
+    );
+    assert!(
+        with_budget.contains("\n1 real") && !with_budget.contains("not run in both orders"),
+        "{with_budget}"
+    );
+}
+
+#[test]
+fn a_mapping_is_described_as_the_program_asked_for_it() {
+    let source = format!("#include <sys/mman.h>\nint *shared;\n{SOURCE}").replace("unguarded++", "shared[2]++").replace(
+        "pthread_t a, b;",
+        "pthread_t a, b; for (int n = 0; n < 3; n++) shared = mmap(0, 8192, 3, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);",
+    );
+    let report = test(&project_of("suite-mapping", &source, true), &["--filter", "t11"]);
+    let object = &report["findings"][0]["object"];
+    assert_eq!(
+        (&object["size"], &object["offset"]),
+        (&8192.into(), &8.into()),
+        "{object}"
+    );
+}

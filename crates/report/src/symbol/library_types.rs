@@ -51,7 +51,9 @@ impl LibraryTypes {
         // Indices inside a library's type, which are kept only if they lead to a member of the user's.
         let mut indices = String::new();
         for step in steps {
-            let library = self.library_of(unit, step.within);
+            let library = self
+                .library_of(unit, step.within)
+                .or_else(|| is_class_of_library(debug, unit, step.within).then_some(""));
             let is_public = matches!(step.text.as_str(), ".first" | ".second");
             if step.text.starts_with('[') {
                 match &library_type {
@@ -60,7 +62,13 @@ impl LibraryTypes {
                 }
             } else if let Some(library) = library.filter(|_| !is_public) {
                 let own = unit.entry(step.within).ok().and_then(|entry| debug.name(unit, &entry));
-                library_type = library_type.or(own.map(|own| names::library_type(library, &own)));
+                library_type = library_type.or(own.map(|own| {
+                    if library.is_empty() {
+                        own
+                    } else {
+                        names::library_type(library, &own)
+                    }
+                }));
             } else if !step.text.is_empty() {
                 // Rust calls the first field of a tuple `__0`.
                 let number = step.text.strip_prefix(".__").filter(|n| n.parse::<u32>().is_ok());
@@ -72,6 +80,17 @@ impl LibraryTypes {
         let whole: String = steps.iter().map(|step| step.text.as_str()).collect();
         (name != format!("{variable}{whole}")).then_some(SourceName { name, library_type })
     }
+}
+
+/// Whether a library declares this class. Those of Qt have no namespace.
+fn is_class_of_library(debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
+    let class = unit
+        .entry(of)
+        .ok()
+        .filter(|entry| entry.tag() == gimli::DW_TAG_class_type);
+    class
+        .and_then(|entry| declaration(debug, unit, &entry))
+        .is_some_and(|frame| !frame.of_user())
 }
 
 /// The file that declares an entry.

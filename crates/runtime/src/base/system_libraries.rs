@@ -142,14 +142,6 @@ pub fn is_prebuilt(image: &Image) -> bool {
     !is_instrumented(image) && !has_known_version(image) && !is_known(image) && !is_left_alone
 }
 
-/// Those of the `opaque` libraries that do not tell when a thread enters them.
-pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
-    let silent = images
-        .iter()
-        .filter(|image| opaque.contains(&image.name) && !is_prebuilt(image));
-    silent.map(|image| image.name.clone()).collect()
-}
-
 /// Whether it is a standard library. Most calls of one only work on their arguments.
 pub fn is_language_runtime(image: &Image) -> bool {
     ["libc++.so", "libstd-"]

@@ -17,6 +17,9 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
 static RARE: Shared<Cell<RareWork>> = Shared::cell(RareWork {
     connections: 0,
     traps: 0,
+    hooks: 0,
+    libraries: 0,
+    opened_libraries: 0,
 });
 
 static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
@@ -98,20 +101,12 @@ pub fn transfer(read: isize) {
     });
 }
 
-/// An IP socket is connected, or sends to an address.
-pub fn connection() {
-    RARE.update(|rare| RareWork {
-        connections: rare.connections + 1,
-        ..rare
-    });
-}
-
-/// A trap of unseen code was hit.
-pub fn trap() {
-    RARE.update(|rare| RareWork {
-        traps: rare.traps + 1,
-        ..rare
-    });
+/// Counts a rare event.
+#[inline(always)]
+pub fn count_rare(counter: impl FnOnce(&mut RareWork) -> &mut u64) {
+    let mut rare = RARE.get();
+    *counter(&mut rare) += 1;
+    RARE.set(rare);
 }
 
 /// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.

@@ -119,7 +119,7 @@ pub fn hit(address: u64) -> bool {
             HAS_UNCONTROLLED.fetch_or(tls::thread().is_null(), Relaxed);
             // At once, since an unlock may pass on what the thread acquires here.
             if let Some(t) = table::me_unsettled() {
-                crate::base::work::trap();
+                crate::base::work::count_rare(|rare| &mut rare.traps);
                 enter(t.id, UnseenPlace::File(name.into()));
             }
         });
@@ -165,6 +165,10 @@ pub fn switched(from: ThreadId, to: ThreadId) {
         if IS_INSIDE.load(Relaxed) {
             order(from);
             watch_machine_accesses();
+            // It would hit a trap at once.
+            if crate::prebuilt::contains(table::frame_of(to).pc) {
+                return order(to);
+            }
         }
         set_traps(to);
     }
@@ -181,6 +185,9 @@ pub fn suspend() {
 
 /// Runs `patch`, which changes the protection of code, with the traps lifted.
 pub fn while_lifted(patch: impl FnOnce()) {
+    if !traps::exist() {
+        return patch();
+    }
     traps::lift();
     patch();
     if let Some(t) = table::me_unsettled().filter(|_| STATE.has_begun.get() && !IS_INSIDE.load(Relaxed)) {

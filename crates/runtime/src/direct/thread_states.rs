@@ -28,6 +28,8 @@ pub struct State {
     pub exchange: Option<(Site, u64, u64)>,
     /// The address of its last atomic operation.
     pub last: u64,
+    /// The value that its last locked instruction of a prebuilt library has found.
+    pub found: u64,
     /// The addresses of its last read-modify-writes, the newest first.
     pub recent: [u64; RECENT],
 }

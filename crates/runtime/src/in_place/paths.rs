@@ -121,7 +121,15 @@ impl Layer {
 
     /// The run uses this path below `/proc`, where it could see that it has no kernel threads.
     fn looks_at_process(&mut self, path: &[u8]) {
+        let mut own = ArrayString::<16>::new();
+        let _ = write!(own, "{}", self.pid);
+        // That id is the server's, which has the same executable.
+        if matches!(path.strip_prefix(own.as_bytes()), Some(b"" | b"/exe")) {
+            return;
+        }
         match path.strip_prefix(b"self/").or(path.strip_prefix(b"thread-self/")) {
+            // Libraries look there for a debugger or for processors, and the count of threads is still true.
+            Some(b"status") if !self.fibers.has_created() => {}
             // A start-up reads the mappings only to find its stack.
             Some(b"maps") if self.fibers.has_created() => self.space.remove_leftovers(),
             Some(b"maps") => {}

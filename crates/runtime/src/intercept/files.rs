@@ -29,7 +29,7 @@ pub fn is_random(fd: c_int) -> bool {
         .is_some_and(|w| w >> (fd % 64) & 1 != 0)
 }
 
-fn note(fd: c_int, random: bool) {
+pub(super) fn note(fd: c_int, random: bool) {
     if let Some(word) = RANDOM.borrow_mut().get_mut(fd as usize / 64) {
         let bit = 1 << (fd % 64);
         *word = if random { *word | bit } else { *word & !bit };
@@ -82,7 +82,7 @@ unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_in
             if writes && fd >= 0 {
                 file_changes::changed(Change::Contents, directory, path);
             }
-            let random = matches!(c_string(path), b"/dev/urandom" | b"/dev/random");
+            let random = super::random::is_device(c_string(path));
             // That any other file is there, or is not, may be another thread's doing.
             if !random && !matches!(c_string(path), b"/dev/null" | b"/dev/zero") {
                 observe::told(t.id, ObjectKind::Descriptor, None);

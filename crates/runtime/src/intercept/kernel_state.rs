@@ -264,6 +264,9 @@ macro_rules! opens {
             if writes(mode) {
                 file_changes::attempt();
             }
+            if !path.is_null() && super::random::is_device(c_string(path)) && !writes(mode) {
+                return super::stdio::open_random(path);
+            }
             let result = real!($name: fn(Path, Path) -> File)(path, mode);
             if !result.is_null() {
                 file_changes::changed(Change::Contents, AT_FDCWD, if_written(path, mode));

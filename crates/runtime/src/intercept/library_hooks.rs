@@ -6,8 +6,8 @@
 
 use crate::base::frames::Frame;
 use crate::base::images::Image;
-use crate::base::{objects, python};
-use crate::detect::{atomics, clocks, library_order};
+use crate::base::{objects, python, work};
+use crate::detect::{atomics, clocks, library_order, unseen};
 use crate::direct::thread_states::{self, value};
 use crate::os::clock;
 use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
@@ -69,10 +69,10 @@ unsafe extern "C" {
     fn dh_library_entry();
 }
 
-/// Gives the prebuilt libraries among these files their hooks.
-pub fn attach(images: &[Image]) {
-    if !python::is_on() {
-        prebuilt::rewrite(images, dh_library_entry as *const () as u64);
+/// Gives the prebuilt libraries among these files their hooks. See [`prebuilt::rewrite`] for `opened`.
+pub fn attach(images: &[Image], opened: Option<u64>) {
+    if !python::is_on() && images.iter().any(prebuilt::is_due) {
+        unseen::while_lifted(|| prebuilt::rewrite(images, opened, dh_library_entry as *const () as u64));
     }
 }
 
@@ -80,6 +80,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
     let at = saved.return_address + HOOK_OFFSET;
     // SAFETY: the stub that has called holds its hook there.
     let hook = unsafe { (at as *const Hook).read_unaligned() };
+    work::count_rare(|rare| &mut rare.hooks);
     let is_alone = table::all().unjoined.get() == 0 || python::is_on();
     if is_alone && !matches!(hook.kind, HookKind::SystemCall | HookKind::TimeStamp) {
         return;
@@ -178,7 +179,11 @@ fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
         _ => AtomicKind::Update,
     };
     let mut state = thread_states::state(t.id);
-    state.last = address;
+    // An unlock finds another value than its lock did. A thread that spins finds the same one again.
+    if state.last == address && state.found != before && hook.kind != HookKind::Arithmetic {
+        progress();
+    }
+    (state.last, state.found) = (address, before);
     state.updated(address);
     if matches!(kind, AtomicKind::CompareExchange { success: true, .. }) {
         state.spin.progress();

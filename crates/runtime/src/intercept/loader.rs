@@ -64,10 +64,10 @@ fn inside<R>(t: &Thread, call: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Looks at what was loaded.
-fn rescan() {
+/// Looks at what was loaded. `opened` is the bias of the file that was asked for.
+fn rescan(opened: u64) {
     let images = images::loaded();
-    crate::events::libraries_loaded(&images);
+    crate::events::libraries_loaded(&images, opened);
     crate::memory::heap::forget_freed(&images::extents());
     super::new_delete::rebind();
     super::imports::bind();
@@ -75,7 +75,7 @@ fn rescan() {
     registration::attach_all();
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
-    let not_rewritten = crate::base::system_libraries::not_rewritten(&images, &opaque);
+    let not_rewritten = crate::prebuilt::not_rewritten(&images, &opaque);
     if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
     }
@@ -143,7 +143,8 @@ interpose! {
         // SAFETY: the caller's arguments.
         let handle = inside(t, || unsafe { super::library_search::open_for(caller, file, flags) });
         if !handle.is_null() && !file.is_null() {
-            rescan();
+            // A handle is a `link_map`, which begins with the bias.
+            rescan(*handle.cast());
         } else if flags & libc::RTLD_NOLOAD == 0 {
             usage::library_failed(file);
         }

@@ -37,6 +37,7 @@ fn shares(what: u64) {
 fn mapped(address: *mut c_void, len: usize) {
     if address != libc::MAP_FAILED {
         observe::mapped(address as u64, len as u64);
+        crate::memory::note_mapping(address as u64..address as u64 + len as u64);
     }
 }
 

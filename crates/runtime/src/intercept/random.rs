@@ -64,6 +64,11 @@ pub unsafe fn fill_as(buffer: *mut c_void, len: usize, flags: c_uint) {
     unsafe { crate::concolic::sources::random(bytes, len) };
 }
 
+/// Whether this is the path of a device that gives random bytes.
+pub fn is_device(path: &[u8]) -> bool {
+    matches!(path, b"/dev/urandom" | b"/dev/random")
+}
+
 interpose! {
     fn getrandom(_t; buffer: *mut c_void, len: usize, flags: c_uint) -> isize {
         fill_as(buffer, len, flags);

@@ -83,7 +83,7 @@ unsafe fn send_to(
 
 fn count_connection(fd: c_int, address: *const c_void) {
     if !address.is_null() && crate::os::inside::is_internet(fd) {
-        crate::base::work::connection();
+        crate::base::work::count_rare(|rare| &mut rare.connections);
     }
 }
 

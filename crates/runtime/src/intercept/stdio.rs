@@ -8,6 +8,7 @@ use crate::base::frames::frame;
 use crate::base::frames::frame_at;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
+use crate::base::sys::{c_result, sys};
 use crate::detect::kernel_edges::told;
 use crate::detect::observe;
 use crate::os::descriptors::file_type;
@@ -142,7 +143,7 @@ unsafe fn before_read(t: &Thread, file: File) {
             *file.byte_add(DESCRIPTOR).cast::<c_int>(),
         )
     };
-    if next < end || fd < 0 {
+    if next < end || fd < 0 || super::files::is_random(fd) {
         return;
     }
     if !matches!(file_type(fd), libc::S_IFIFO | libc::S_IFSOCK | libc::S_IFCHR) {
@@ -193,6 +194,39 @@ readers! {
     fn getdelim(line: *mut *mut c_char, room: *mut usize, end: c_int, file: File) -> isize, file;
     fn __getdelim(line: *mut *mut c_char, room: *mut usize, end: c_int, file: File) -> isize, file;
     fn __uflow(file: File) -> c_int, file;
+}
+
+/// Opens a stream of the run's random bytes, which the C library would read from the device itself. Its descriptor gives them too.
+///
+/// # Safety
+/// The path is terminated.
+pub(super) unsafe fn open_random(device: *const c_char) -> File {
+    unsafe extern "C" fn read(_: usize, buffer: *mut c_void, len: usize) -> usize {
+        // SAFETY: the stream's buffer.
+        unsafe { super::random::fill(buffer, len) };
+        len
+    }
+    unsafe extern "C" fn close(fd: usize) -> c_int {
+        super::files::note(fd as c_int, false);
+        // SAFETY: the stream's own descriptor.
+        unsafe { c_result(sys!(libc::SYS_close, fd)) as c_int }
+    }
+    #[repr(C)]
+    struct Callbacks([*const (); 4]);
+    let callbacks = Callbacks([read as _, core::ptr::null(), core::ptr::null(), close as _]);
+    // SAFETY: the caller's path, and a field of glibc's FILE that it does not use for such a stream.
+    unsafe {
+        let fd = c_result(sys!(libc::SYS_open, device, libc::O_RDONLY, 0i32));
+        if fd < 0 {
+            return core::ptr::null_mut();
+        }
+        super::files::note(fd as c_int, true);
+        let file = crate::base::real::real!(fopencookie: fn(isize, *const c_char, Callbacks) -> File)(fd, c"r".as_ptr(), callbacks);
+        if !file.is_null() {
+            *file.byte_add(DESCRIPTOR).cast::<c_int>() = fd as c_int;
+        }
+        file
+    }
 }
 
 /// A cookie's functions.

@@ -56,7 +56,7 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     let (mut path, mut checked) = (path, None);
     if let Some(patches) = crate::process::serve::asked(path) {
         checked = Some(images::loaded()).inspect(|images| self_check(images));
-        checked.iter().for_each(|images| library_hooks::attach(images));
+        checked.iter().for_each(|images| library_hooks::attach(images, None));
         // SAFETY: as above.
         unsafe {
             crate::process::serve::begin(patches, arguments);
@@ -168,8 +168,11 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     crate::os::peer::start();
     let is_checked = checked.is_some();
     let images = checked.unwrap_or_else(images::loaded);
+    if !is_checked {
+        library_hooks::attach(&images, None);
+    }
     let opaque = crate::base::system_libraries::opaque(&images);
-    let not_rewritten = crate::base::system_libraries::not_rewritten(&images, &opaque);
+    let not_rewritten = crate::prebuilt::not_rewritten(&images, &opaque);
     if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
     }
@@ -177,7 +180,6 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     libraries(&images);
     if !is_checked {
         self_check(&images);
-        library_hooks::attach(&images);
     }
     crate::intercept::new_delete::rebind();
     if plan.extension.third.schedules_calls {

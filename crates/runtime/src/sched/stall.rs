@@ -24,7 +24,7 @@ const MANY_WAITS: u64 = 20_000;
 /// A thread repeats itself after this many waits. One that is in its first may be a watchdog.
 const REPEATS: u32 = 3;
 /// A deadline further away than this stands for none.
-const DISTANT: u64 = 86_400 * SECOND;
+pub const DISTANT: u64 = 86_400 * SECOND;
 
 struct Stall {
     /// Waits before this moment are not looked at.

@@ -13,6 +13,8 @@ pub struct StallTime {
     pub(super) limit: Cell<Option<StallLimit>>,
     /// See [`Third::min_wait_ns`](deadheat_wire::extension::Third::min_wait_ns).
     min_wait: Cell<u64>,
+    /// Work counts once the clock has reached this.
+    counts_work_from: Cell<u64>,
     /// The latest deadline that was postponed for it.
     late_until: Cell<u64>,
     /// [`clock::worked`] at the last look at the time.
@@ -28,6 +30,7 @@ impl StallTime {
             worked: Cell::new(0),
             limit: Cell::new(None),
             min_wait: Cell::new(0),
+            counts_work_from: Cell::new(0),
             late_until: Cell::new(0),
             last_look: Cell::new(0),
             was_contended: Cell::new(false),
@@ -36,7 +39,10 @@ impl StallTime {
 
     /// All stalls together.
     pub fn total(&self) -> u64 {
-        self.skipped.get().saturating_add(self.worked.get())
+        let counts_work = clock::now() >= self.counts_work_from.get();
+        self.skipped
+            .get()
+            .saturating_add(if counts_work { self.worked.get() } else { 0 })
     }
 
     /// Applies the plan's settings from now on.
@@ -44,6 +50,12 @@ impl StallTime {
         let limit = extension.second.stall_limit;
         self.min_wait.set(extension.third.min_wait_ns);
         self.limit.set(limit);
+        let is_exempt = limit.is_some_and(|limit| limit.fast_steps == 0);
+        self.counts_work_from.set(if is_exempt {
+            extension.third.overdue_ns.unwrap_or(u64::MAX)
+        } else {
+            0
+        });
         clock::speed_up(limit.map_or(0, |limit| limit.fast_steps));
     }
 
@@ -70,7 +82,7 @@ impl StallTime {
 
     /// This much time has passed by work while a thread could run.
     pub(super) fn add_work(&self, passed: u64) {
-        if !clock::is_fast() && self.limit.get().is_none_or(|limit| limit.fast_steps > 0) {
+        if !clock::is_fast() {
             self.worked.set(self.worked.get().saturating_add(passed));
         }
     }

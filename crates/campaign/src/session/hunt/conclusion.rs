@@ -114,7 +114,7 @@ impl Subject<'_> {
         let has_failure = !findings.proven_ends().is_empty();
         let (phase, trials) = (&mut findings.phase, &findings.races.trials);
         phase.limits.add_uncontrolled(&self.baseline.run);
-        let mut notices = super::ordinary::notices(&self.baseline, self.has_baseline());
+        let mut notices = super::ordinary::notices(&self.baseline, self.has_baseline(), &phase.limits);
         notices.extend(phase.limits.told());
         notices.extend(self.suspected_helper().map(Notice::HelperChangesFiles));
         let foreign: BTreeSet<&str> = phase.sites.foreign().collect();

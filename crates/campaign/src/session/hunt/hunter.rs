@@ -159,7 +159,13 @@ impl<'a> Hunter<'a> {
             self.go_on(true, "detecting")?;
             self.runs.follow_lead(&self.subject, &mut self.findings)?;
         }
-        self.prove()
+        self.prove()?;
+        if self.subject.has_price && self.subject.directs() {
+            let (is_long, Findings { phase, races, .. }) = (self.first.1.is_long(), &mut self.findings);
+            self.subject
+                .or_note(races.try_library_pairs(&self.subject, phase, is_long));
+        }
+        Ok(())
     }
 
     fn set_first(&mut self, scope: Scope, run: RunSummary) {

@@ -4,8 +4,8 @@ use super::findings::Findings;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation::{self, Task, TaskKey};
-use deadheat_confirm::Case;
 use deadheat_confirm::minimise::Minimiser;
+use deadheat_confirm::{Case, Run};
 use deadheat_planner::Allowance;
 use deadheat_report::Notice;
 use std::collections::HashSet;
@@ -42,12 +42,12 @@ impl Findings {
         // Most findings of one test have one cause. With a price, each gets half the runs of the one before, which bounds their sum.
         let (earlier, has_price) = (self.minimised, self.has_price);
         self.minimised += self.tasks(is_ending).0.len() as u32;
-        let halved = |count: u32| {
-            allowance
-                .runs_per_object()
-                .unbounded_shr(if has_price { count } else { 0 })
-        };
         let (mut tasks, not_minimised, phase) = self.tasks(is_ending);
+        let halved = |(task, count): (&Task<'_>, u32)| {
+            let runs = subject.allowance_like(&task.shown.run, allowance).runs_per_object();
+            runs.unbounded_shr(if has_price { count } else { 0 })
+        };
+        let runs = Vec::from_iter(tasks.iter().zip(earlier..).map(halved));
         let (executor, baseline) = (subject.executor(), &subject.baseline);
         subject.progress.phase("minimising", executor.runs());
         let minimiser = Minimiser {
@@ -56,11 +56,7 @@ impl Findings {
             stop: &|| executor.stopped(),
             harm: &|outcome| baseline.harm(outcome),
         };
-        match minimisation::minimise(
-            minimiser,
-            tasks.iter_mut().zip((earlier..).map(halved)),
-            subject.options.jobs,
-        ) {
+        match minimisation::minimise(minimiser, tasks.iter_mut().zip(runs), subject.options.jobs) {
             Ok(true) => {}
             Ok(false) => subject.note_once(Notice::MinimisationCut),
             Err(error) => subject.note_error(error),
@@ -68,5 +64,17 @@ impl Findings {
         // Those with a story are no tasks any more. Their keys would hide another run with the same schedule.
         not_minimised.extend(tasks.iter().filter(|task| task.shown.story.is_none()).map(Task::key));
         subject.strengthen(tasks.into_iter().map(|task| task.shown), phase);
+    }
+}
+
+impl Subject<'_> {
+    /// The allowance of runs like this one, if the usual one is `most`. A run that fails can be far longer than those that pass.
+    pub(super) fn allowance_like(&self, run: &Run, most: Allowance) -> Allowance {
+        let own = Allowance::usual(run.records.counts().plain_cost());
+        if self.has_price && own.runs() < most.runs() {
+            own
+        } else {
+            most
+        }
     }
 }

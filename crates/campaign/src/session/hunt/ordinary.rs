@@ -1,10 +1,11 @@
 //! What a user should know of the ordinary runs before trusting what a hunt says.
 
+use crate::predict::limits::Limits;
 use deadheat_confirm::Baseline;
 use deadheat_report::notice::{BaselineNotice, Limit, Notice};
 
 /// Notices about the ordinary runs. One that is only assumed from a probe says nothing about the program's end.
-pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
+pub(super) fn notices(baseline: &Baseline, was_made: bool, limits: &Limits) -> Vec<Notice> {
     let mut told = Vec::new();
     let stopped = baseline.stopped();
     if baseline.is_bounded() && was_made {
@@ -47,7 +48,8 @@ pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
     if !baseline.repeatable {
         told.push(BaselineNotice::NotRepeatable.into());
     }
-    let entered = std::collections::BTreeSet::from_iter(baseline.opaque_libraries.iter().chain(baseline.entered_libraries()));
+    let entered = baseline.entered_libraries().chain(limits.entered_libraries());
+    let entered = std::collections::BTreeSet::from_iter(baseline.opaque_libraries.iter().chain(entered));
     if !entered.is_empty() {
         told.push(Limit::UninstrumentedLibraries(entered.into_iter().cloned().collect()).into());
     }

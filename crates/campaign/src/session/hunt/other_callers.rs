@@ -30,7 +30,7 @@ impl Subject<'_> {
         names: &mut Names<'_>,
         allowance: deadheat_planner::Allowance,
     ) {
-        if self.options.extent != Extent::Hunt {
+        if self.options.extent != Extent::Hunt || !self.explains(allowance) {
             return;
         }
         let mut sources = Sources::default();

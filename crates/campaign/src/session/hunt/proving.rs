@@ -40,8 +40,9 @@ pub(super) struct Trials {
     pub order: Order,
     /// The statements of those.
     pub suspicious: Arc<[SiteId]>,
-    /// The revisions of detection's candidates and cycles when they were ranked, and whether it has the hand-offs and the warnings.
-    revision: (u32, u32, bool, bool),
+    /// The revisions of detection's candidates and cycles when they were ranked, whether it has the hand-offs and the warnings,
+    /// and whether runs were very long.
+    revision: (u32, u32, bool, bool, bool),
     /// See [`OpenGroup::is_urgent`]; one for each candidate.
     urgent: Vec<bool>,
     /// The different causes that the candidates have.
@@ -202,6 +203,7 @@ impl Races {
             phase.cycle_revision,
             hand_offs.is_some(),
             has_warnings,
+            proven.is_least(),
         );
         if self.trials.revision == revision {
             return false;
@@ -239,7 +241,8 @@ impl Races {
             .copied()
             .collect();
         tried.sort_unstable();
-        let is_urgent = |c: &Candidate| c.precise || self.first.contains(&c.fingerprint());
+        let had_proof_tries = |c: &Candidate| subject.has_price && subject.library_may_order(c);
+        let is_urgent = |c: &Candidate| c.precise || self.first.contains(&c.fingerprint()) && !had_proof_tries(c);
         let mut trials = Trials {
             cases: candidates.iter().map(|c| self.case(subject, c, phase)).collect(),
             rings: cycles
@@ -271,7 +274,12 @@ impl Races {
                 case.settled.get_or_insert(Settled::Proven);
             }
         }
-        allocation::limit_failure_search(&trials.order, &mut trials.cases, proven.races_per_object());
+        let explained = if subject.explains(proven) {
+            proven.races_per_object()
+        } else {
+            0
+        };
+        allocation::limit_failure_search(&trials.order, &mut trials.cases, explained);
         for case in trials.cases.iter_mut().chain(&mut trials.suspects.cases) {
             case.suspicious = trials.suspicious.clone();
         }

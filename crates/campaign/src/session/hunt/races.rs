@@ -12,7 +12,7 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
 use deadheat_model::Verdict;
-use deadheat_planner::Scope;
+use deadheat_planner::{Allowance, Effort, Scope};
 use std::collections::{HashMap, HashSet};
 
 /// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
@@ -152,6 +152,43 @@ impl Races {
                 subject.report_proofs(std::slice::from_ref(candidate), std::slice::from_ref(case), phase);
             }
         }
+        self.keep_proven(subject, phase, &new, cases);
+        Ok(())
+    }
+
+    /// Tries to prove the pairs that a prebuilt library may order. They are many and few of them race, so in a test with a price their
+    /// whole tries wait for its share. Until then, each gets tries in the beginning of a long run, and all share two whole runs.
+    pub(super) fn try_library_pairs(
+        &mut self,
+        subject: &Subject<'_>,
+        phase: &PhaseOne,
+        is_long: bool,
+    ) -> Result<(), RunError> {
+        let is_due =
+            |c: &&Candidate| subject.library_may_order(c) && !self.is_proven(c) && !subject.options.earlier.has(c);
+        let mut due = Vec::from_iter(phase.candidates.iter().filter(is_due).cloned());
+        subject.suppress(&mut due, &mut Vec::new(), phase);
+        let mut cases = Vec::from_iter(due.iter().map(|c| self.case(subject, c, phase)));
+        let (judge, scope) = (subject.judge(), if is_long { Scope::Beginning } else { Scope::Whole });
+        let is_open = |case: &&mut Case| case.shown.is_none() && case.settled.is_none() && !subject.stop();
+        let tries = Effort::Quick.least_tries(due.len());
+        for case in cases.iter_mut().filter(is_open) {
+            judge.prove_in_tries(case, tries, |plan| scope.apply(plan))?;
+        }
+        if let Some(Candidate { pair, .. }) = due.first().filter(|_| is_long) {
+            for witness in [&pair.first, &pair.second] {
+                let mut open = Vec::from_iter(cases.iter_mut().filter(is_open));
+                if !open.is_empty() {
+                    judge.prove_together(&mut open, witness.access.thread)?;
+                }
+            }
+        }
+        subject.report_proofs(&due, &cases, phase);
+        self.keep_proven(subject, phase, &due, cases);
+        Ok(())
+    }
+
+    fn keep_proven(&mut self, subject: &Subject<'_>, phase: &PhaseOne, new: &[Candidate], cases: Vec<Case>) {
         let proven = subject.shown_races(new.iter().zip(&cases), phase);
         if !proven.is_empty()
             && let Err(error) = subject.store.together(|| subject.save_shown(proven))
@@ -161,11 +198,15 @@ impl Races {
         for (candidate, case) in new.iter().zip(cases).filter(|(_, case)| case.shown.is_some()) {
             self.kept.insert(candidate.fingerprint(), (case, candidate.precise));
         }
-        Ok(())
     }
 }
 
 impl Subject<'_> {
+    /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the proof.
+    pub(super) fn explains(&self, allowance: Allowance) -> bool {
+        !self.has_price || !allowance.is_least()
+    }
+
     /// Hands the proven ones of these races to the session.
     pub(super) fn report_proofs(&self, candidates: &[Candidate], cases: &[Case], phase: &PhaseOne) {
         let mut names = Names::new(&phase.sites);

@@ -119,6 +119,7 @@ pub(in crate::session) fn hunt_one(
             .unwrap_or_default()
             .into(),
         shows_known: Default::default(),
+        has_price: suite.as_ref().is_some_and(|suite| suite.share.is_some()),
         log: Log::default(),
     };
     subject.note_all(store.warnings.iter().cloned().map(Notice::Text));
@@ -133,7 +134,7 @@ pub(in crate::session) fn hunt_one(
         None => (None, None, SearchRuns::new(given.journal, &no_codes, None)),
     };
     let (findings, settings) = (
-        Findings::new(&options, share.is_some()),
+        Findings::new(&options, subject.has_price),
         settings(&options, &subject.rules),
     );
     let mut hunter = Hunter::new(subject, findings, runs, settings, Purse::new(share));

@@ -42,6 +42,8 @@ pub(super) struct Subject<'a> {
     pub known: RefCell<HashSet<String>>,
     /// One of those is proven here too.
     pub shows_known: Cell<bool>,
+    /// The hunt has a share of a price.
+    pub has_price: bool,
     pub log: Log,
 }
 

@@ -9,6 +9,11 @@ use deadheat_wire::python::INTERPRETER;
 use deadheat_wire::record::UnseenPlace;
 
 impl Subject<'_> {
+    /// Whether only locks and calls of prebuilt libraries were between the accesses of a candidate, in a program that makes such calls.
+    pub(super) fn library_may_order(&self, candidate: &Candidate) -> bool {
+        !candidate.precise && !candidate.is_ordered && self.baseline.entered_libraries().next().is_some()
+    }
+
     /// Why a race that detection saw unordered is not proven. `None` for any other candidate.
     pub(super) fn unproven(&self, candidate: &Candidate, case: &Case, phase: &PhaseOne) -> Option<Unproven> {
         if !candidate.precise || case.shown.is_some() || self.options.extent == crate::options::Extent::Detect {

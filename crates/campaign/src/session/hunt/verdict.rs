@@ -43,6 +43,8 @@ impl Subject<'_> {
         let done = settled == candidates && progress.is_finished && progress.is_quiet;
         let is_confirmed = matches!(self.options.extent, Extent::Confirm(_)) && settled == candidates;
         let hand_offs = cases().filter(|c| c.settled == Some(Settled::HandOff)).count();
+        let beside_libraries = (judged.candidates.iter().zip(&judged.cases))
+            .filter(|(candidate, case)| self.library_may_order(candidate) && case.settled.is_some() && case.hits == 0);
         let stopped = match () {
             () if self.interrupted() => Some(Stop::Interrupted),
             () if self.trouble().is_some() => self.trouble().map(Stop::Trouble),
@@ -72,6 +74,7 @@ impl Subject<'_> {
             search: Search {
                 quiet_schedules: progress.quiet,
                 hand_offs: hand_offs as u32,
+                beside_libraries: beside_libraries.count() as u32,
                 weak_runs: progress.stale_runs,
                 stale_reads: progress.stale_reads,
                 edges: progress.edges.edges,

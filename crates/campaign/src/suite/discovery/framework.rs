@@ -3,7 +3,7 @@
 //! A framework is recognised by strings in the file, so that no other program is ever run with options that it does not
 //! know.
 
-use super::{catch2, doctest, gtest};
+use super::{catch2, doctest, glib, gtest, qt};
 use crate::suite::inputs::libtest::{self, Choice};
 use crate::suite::test_case::Test;
 use crate::suite::test_framework::Framework;
@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
-const MARKERS: [(&str, Framework); 9] = [
+const MARKERS: [(&str, Framework); 11] = [
     ("gtest_list_tests", Framework::GoogleTest),
     ("_ZN7testing8internal23MakeAndRegisterTestInfo", Framework::GoogleTest),
     ("--list-test-names-only", Framework::Catch2V2),
@@ -21,6 +21,8 @@ const MARKERS: [(&str, Framework); 9] = [
     ("_ZN5Catch7AutoReg", Framework::Catch2V3),
     ("dt-list-test-cases", Framework::Doctest),
     ("_ZN7doctest6detail7regTest", Framework::Doctest),
+    ("_ZN5QTest5qExecEP7QObjectiPPc", Framework::QtTest),
+    ("\0g_test_init\0", Framework::Glib),
     ("__RUST_TEST_INVOKE", Framework::Libtest),
     ("/libtest-mimic-", Framework::CustomRustHarness),
 ];
@@ -77,6 +79,18 @@ fn without_colours(text: &str) -> String {
     [first].into_iter().chain(rest).collect()
 }
 
+impl Case {
+    /// An enabled case that runs with the command's arguments and some of its own.
+    pub fn with_arguments(name: &str, shared: &[&str], own: &[&str]) -> Case {
+        Case {
+            name: name.into(),
+            arguments: shared.iter().chain(own).map(Into::into).collect(),
+            variables: Vec::new(),
+            is_disabled: false,
+        }
+    }
+}
+
 impl Cases {
     /// A command that selects nothing stays a test, so that its result can say so.
     pub fn listed(cases: impl IntoIterator<Item = Case>) -> Cases {
@@ -131,6 +145,8 @@ impl Framework {
             Framework::GoogleTest => gtest::executed(&output),
             Framework::Catch2V2 | Framework::Catch2V3 => catch2::executed(&output),
             Framework::Doctest => doctest::executed(&output),
+            Framework::QtTest => qt::executed(&output),
+            Framework::Glib => glib::executed(&output),
             Framework::Libtest | Framework::CustomRustHarness => libtest_executed(&output),
         };
         let listed = || match self.is_query(program) {
@@ -146,6 +162,8 @@ impl Framework {
             Framework::GoogleTest => gtest::QUERIES,
             Framework::Catch2V2 | Framework::Catch2V3 => catch2::QUERIES,
             Framework::Doctest => doctest::QUERIES,
+            Framework::QtTest => qt::QUERIES,
+            Framework::Glib => glib::QUERIES,
             Framework::Libtest | Framework::CustomRustHarness => &["--list"],
         };
         let mut queries = queries.iter().chain(&["--help", "-h", "-?"]);
@@ -158,6 +176,7 @@ impl Framework {
             Framework::Catch2V2 => catch2::selected(program, &words(program)?, catch2::Version::Two),
             Framework::Catch2V3 => catch2::selected(program, &words(program)?, catch2::Version::Three),
             Framework::Doctest => doctest::selected(program),
+            Framework::QtTest | Framework::Glib => None,
             Framework::Libtest | Framework::CustomRustHarness => Some(Choice::of(&program.args).tests(program)?.len()),
         }
     }
@@ -173,6 +192,8 @@ impl Framework {
             (Framework::Catch2V2, Some(arguments)) => catch2::cases(program, &arguments, catch2::Version::Two),
             (Framework::Catch2V3, Some(arguments)) => catch2::cases(program, &arguments, catch2::Version::Three),
             (Framework::Doctest, Some(arguments)) => doctest::cases(program, &arguments),
+            (Framework::QtTest, Some(arguments)) => qt::cases(program, &arguments),
+            (Framework::Glib, Some(arguments)) => glib::cases(program, &arguments),
         }
     }
 
@@ -268,6 +289,24 @@ mod tests {
                 Skipped,
             ),
             (Libtest, "test result: FAILED. 0 passed; 10 failed; 1 ignored", Cases),
+            (
+                QtTest,
+                "Totals: 2 passed, 0 failed, 1 skipped, 0 blacklisted, 1ms",
+                Skipped,
+            ),
+            (
+                QtTest,
+                "Totals: 3 passed, 0 failed, 1 skipped, 0 blacklisted, 1ms",
+                Cases,
+            ),
+            (
+                QtTest,
+                "Totals: 2 passed, 0 failed, 0 skipped, 0 blacklisted, 1ms",
+                Nothing,
+            ),
+            (Glib, "# random seed: R02S\n1..0", Nothing),
+            (Glib, "ok 1 /a # SKIP no network\n1..1", Skipped),
+            (Glib, "1..2\nok 1 /a # SKIP no network\nok 2 /b", Cases),
             (Doctest, "output of another reporter", Cases),
         ] {
             assert_eq!(framework.executed(&program, output), expected, "{output}");

@@ -62,9 +62,13 @@ fn fails_check(run: &Run) -> bool {
     let has_word = |line: &str, words: &[&str]| words.iter().any(|word| line.to_lowercase().contains(word));
     let last_lines = || stderr.lines().rev().filter(|line| !line.trim().is_empty());
     let is_corrupted = signal == Some(libc::SIGABRT) && last_lines().take(1).any(|l| has_word(l, &CORRUPTION_WORDS));
+    // A check that throws or returns early destroys the `std::thread` that the test has not joined yet.
+    let leaves_thread =
+        stderr.contains("terminate called without an active exception") && !stderr.contains("virtual method called");
     outcome.as_harm().is_some_and(|harm| match harm.kind {
         HarmKind::Panic | HarmKind::UncaughtException => true,
         HarmKind::Assertion | HarmKind::ExitStatus | HarmKind::Check => !is_corrupted,
+        HarmKind::Abort if leaves_thread => true,
         HarmKind::Abort => !is_corrupted && last_lines().take(CHECK_LINES).any(|line| has_word(line, &CHECK_WORDS)),
         // `alarm` is the time limit of many tests.
         HarmKind::Signal => matches!(outcome, Outcome::Signal { signal, .. } if signal == libc::SIGALRM),

@@ -1,11 +1,11 @@
 //! Runs in which nothing can happen any more although some thread waits for a descriptor, a signal or time.
 
 use crate::os::inside::{self, Reach};
-use crate::os::{clock, descriptors, ending, peer, signals};
+use crate::os::{clock, descriptors, ending, peer, signals, timers};
 use crate::sched::state::Scheduler;
 use crate::sched::{stall, stuck};
-use crate::thread::table;
 use crate::thread::wait::Wait;
+use crate::thread::{NEVER, table};
 use deadheat_model::cost::Counts;
 use deadheat_wire::extension::Ending;
 
@@ -48,6 +48,15 @@ impl Scheduler {
             (false, true) => stuck::deadlock(),
             (false, false) => ending::end_early(),
         }
+    }
+
+    /// Whether the earliest deadline stands for none: only timeouts are left that are far longer than the whole program should take.
+    pub(super) fn only_watchdogs_wait(&self, deadline: u64) -> bool {
+        (stall::DISTANT..NEVER).contains(&deadline.saturating_sub(clock::now()))
+            && matches!(self.ending.get(), Ending::Expected { virtual_ns, .. } if virtual_ns < stall::DISTANT)
+            && timers::signal_deadline().min(timers::descriptor_deadline()) == NEVER
+            && table::threads().all(|t| t.wait.get() != Wait::Sleep)
+            && table::threads().any(|t| t.deadline.get() == NEVER)
     }
 
     /// Ends the run if it is a partial deadlock.

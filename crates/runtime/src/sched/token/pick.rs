@@ -308,6 +308,7 @@ impl Scheduler {
             return true;
         }
         let (deadline, mut external) = self.outlook();
+        let deadline = if self.only_watchdogs_wait(deadline) { NEVER } else { deadline };
         external |= unmodelled::may_wake();
         self.enabled.borrow_mut().clear();
         for t in table::threads() {

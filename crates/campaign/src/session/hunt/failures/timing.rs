@@ -61,14 +61,16 @@ impl Findings {
         allowance: Allowance,
     ) -> Vec<usize> {
         let (stalled, baseline) = (&subject.stage.ends.stalled, &subject.baseline);
-        let minimiser = Minimiser {
-            executor: subject.executor(),
-            runs: allowance.at_most(MINIMISING_RUNS / 2),
-            stop: &subject.stopper(),
-            harm: &|outcome| baseline.harm(outcome),
-        };
         let mut still_long = Vec::new();
         for (index, failure) in failures {
+            let examples = failure.examples.iter();
+            let allowance = examples.fold(allowance, |most, example| subject.allowance_like(&example.run, most));
+            let minimiser = Minimiser {
+                executor: subject.executor(),
+                runs: allowance.at_most(MINIMISING_RUNS / 2),
+                stop: &subject.stopper(),
+                harm: &|outcome| baseline.harm(outcome),
+            };
             let shortest = subject.or_note(minimiser.shortest_stall(subject.judge(), failure));
             stalled.all()[*index].examples.clear();
             match shortest {

@@ -84,6 +84,7 @@ impl Subject<'_> {
     }
 
     fn without_stalls(&self, plan: Plan) -> Plan {
-        plan.with_stall_limit(self.judge().stall_limit(&self.baseline.run))
+        let judge = self.judge();
+        judge.limited(&plan, judge.stall_limit(&self.baseline.run))
     }
 }

@@ -1,0 +1,55 @@
+//! Suites that use the test frameworks and the locks of GLib and Qt.
+
+use super::assert_has;
+use crate::programs::{Place, text};
+use std::process::Command;
+
+/// The report of `deadheat test` on one source file, which is built with the flags of a package.
+fn report(compiler: &str, file: &str, source: &str, package: &str) -> String {
+    let place = Place::new(file);
+    let flags = text(
+        &Command::new("pkg-config")
+            .args(["--cflags", "--libs", package])
+            .output()
+            .unwrap(),
+    );
+    let mut flags = Vec::from_iter(["-O1", "-fPIC", "-I."].into_iter().chain(flags.split_whitespace()));
+    if compiler == "c++" {
+        let moc = Command::new("/usr/lib/qt5/bin/moc")
+            .arg(place.write(file, source))
+            .output()
+            .unwrap();
+        place.write("qt.moc", &text(&moc));
+        flags.push("-w");
+    }
+    let program = place.build_with(compiler, file, source, &flags);
+    place.run(&["test", program.to_str().unwrap()]).1
+}
+
+#[test]
+fn glib() {
+    let report = report("cc", "glib.c", include_str!("glib.c"), "glib-2.0");
+    let parts = [
+        "5 tests: ",
+        "1 with findings, 1 single-threaded, 1 skipped",
+        "in test /locks/swapped",
+        "waits for lock `first`",
+        "\n1 real",
+    ];
+    assert_has(&report, &parts);
+    assert!(!report.contains("different schedules"), "{report}");
+}
+
+#[test]
+#[ignore = "Qt is a large download"]
+fn qt() {
+    let report = report("c++", "qt.cpp", include_str!("qt.cpp"), "Qt5Test");
+    let parts = [
+        "3 tests: ",
+        "1 with findings",
+        "in test Locks::swapped",
+        "harmful deadlock",
+        "\n1 real",
+    ];
+    assert_has(&report, &parts);
+}
