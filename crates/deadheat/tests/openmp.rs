@@ -79,7 +79,7 @@ fn threads_of_libgomp_meet_at_the_one_element_that_their_chunks_share() {
 fn libgomp_orders_the_same_without_a_tool_interface() {
     let place = Place::new("openmp-gnu");
     place.build_with("cc", "regions.c", PROGRAM, &["--frontend=gcc", "-O1", "-fopenmp"]);
-    let (status, told) = place.run(&["hunt", "--budget", "10m", "--", "./regions"]);
+    let (status, told) = place.run(&["hunt", "--effort=normal", "--budget=10m", "--", "./regions"]);
     assert!(status == 1 && told.contains("on global `lost`"), "{told}");
     assert!(told.contains("\n1 real") && told.contains("\ncomplete"), "{told}");
 }
