@@ -53,6 +53,8 @@ pub(crate) struct Chain {
     pub time: u64,
     /// All chains with an earlier time than this were ordered before that access.
     pub ordered_until: u64,
+    /// The lockset of all records, or the empty one if they differ.
+    pub lockset: Lockset,
     kinds: [u64; 4],
     /// Whether it may have [`MAX_LOCKSETS`] records with locks: how many were added.
     locked: usize,
@@ -67,6 +69,7 @@ impl Chain {
             latest: 0,
             time: 0,
             ordered_until: 0,
+            lockset: Lockset::EMPTY,
             kinds: [0; 4],
             locked: 0,
         }
@@ -76,6 +79,8 @@ impl Chain {
         let (word, bit) = record.kind();
         self.kinds[word] |= bit;
         self.latest = self.latest.max(record.hybrid_epoch);
+        let is_shared = self.head == NONE || self.lockset == record.lockset;
+        self.lockset = if is_shared { record.lockset } else { Lockset::EMPTY };
     }
 }
 

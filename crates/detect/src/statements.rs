@@ -248,7 +248,10 @@ impl<W: Clone> Statements<W> {
                     known,
                     new,
                 };
-                self.compare(hb, chain, now, &mut fresh, &mut witness);
+                // Many threads that take one lock are all unordered, and none of their records can make a pair.
+                if hb.locksets.disjoint(chain.lockset, new.lockset) {
+                    self.compare(hb, chain, now, &mut fresh, &mut witness);
+                }
                 first_unordered = chain.time;
             }
             let widen = |own: usize| self.records.widen(&mut chains[own], &new, &mut hb.locksets);

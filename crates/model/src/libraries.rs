@@ -89,7 +89,7 @@ impl Known {
             Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/"],
             Known::LockSlowPath => &[
                 "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
-                "lock_shared_slow", "LockSlow",
+                "lock_shared_slow", "LockSlow", "g_mutex_lock", "QBasicMutex::lock",
             ],
             Known::TryLock => &["try_lock", "trylock", "TryLock", "tryLock", "try_read", "try_write", "try_acquire"],
             Known::StartUp => &["_start", "start_thread", "__libc_start_main", "clone", "clone3"],

@@ -77,15 +77,28 @@ impl Judge<'_> {
     }
 
     /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
-    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
-        let plan = self.scheduled(schedule, joined(cases));
-        let Some(run) = self.executor.try_run(&plan)? else {
+    ///
+    /// A run that ends early may leave some for a later call. If it has made two thirds of the steps of a `whole` run, one more run
+    /// that shows all costs less than a repetition of each.
+    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling, whole: u64) -> Result<(), RunError> {
+        let mut plan = self.scheduled(schedule, joined(cases));
+        let Some(mut run) = self.executor.try_run(&plan)? else {
             return Ok(());
         };
         cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let shows = |case: &Case, run: &Run| case.unordered(run).is_some();
-        if !cases.iter().any(|case| shows(case, &run)) {
+        let shown = |run: &Run| cases.iter().filter(|case| shows(case, run)).count();
+        if shown(&run) == 0 {
             return Ok(());
+        }
+        let has_ended_late =
+            run.records.observations == plan.extension.second.ends_after && run.records.counts().steps / 2 > whole / 3;
+        if has_ended_late && shown(&run) < cases.len() {
+            let mut longer = plan.clone();
+            longer.extension.second.ends_after = 0;
+            if let Some(more) = self.executor.try_run(&longer)?.filter(|more| shown(more) > shown(&run)) {
+                (plan, run) = (longer, more);
+            }
         }
         let (plan, run) = self.with_end(plan, run)?;
         if Outcome::of(&run).inconclusive() {

@@ -53,3 +53,18 @@ fn qt() {
     ];
     assert_has(&report, &parts);
 }
+
+#[test]
+fn a_thread_that_takes_its_own_lock_again_is_a_deadlock() {
+    let source = "#include <glib.h>
+static GMutex lock;
+static gpointer nothing(gpointer unused) { return unused; }
+int main(void) {
+    g_thread_join(g_thread_new(0, nothing, 0));
+    g_mutex_lock(&lock);
+    g_mutex_lock(&lock);
+}
+";
+    let report = report("cc", "again.c", source, "glib-2.0");
+    assert_has(&report, &["harmful deadlock", "waits in `g_mutex_lock`"]);
+}

@@ -165,3 +165,41 @@ int main(void) {
     ]);
     assert!(text.contains("abort: abort was called"), "{text}");
 }
+
+#[test]
+fn races_at_the_end_of_a_long_run_share_one_proof() {
+    // The copies of `touch` make several pairs, so a run that ends after two of them shows only the first race.
+    const LATE: &str = r#"
+#include <pthread.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+volatile int first[2], second;
+int rounds;
+static inline __attribute__((always_inline)) void touch(int index) { first[index] = 1; }
+static void *work(void *unused) {
+    for (int i = 0; i < 300000; i++) { pthread_mutex_lock(&lock); rounds++; pthread_mutex_unlock(&lock); }
+    pthread_barrier_wait(unused);
+    touch(0);
+    touch(1);
+    second = 1;
+    return unused;
+}
+int main(void) {
+    pthread_t a, b;
+    void *volatile ballast = __builtin_malloc(2000 << 20);
+    pthread_barrier_t barrier;
+    pthread_barrier_init(&barrier, 0, 2);
+    pthread_create(&a, 0, work, &barrier);
+    pthread_create(&b, 0, work, &barrier);
+    pthread_join(a, 0);
+    pthread_join(b, 0);
+}
+"#;
+    let place = Place::new("search-late-races");
+    place.build("late", LATE);
+    let suite = report(&place, &["test", "./late"]).unwrap();
+    let [first, second] = &suite["findings"].as_array().unwrap()[..] else {
+        panic!("{suite}");
+    };
+    assert_eq!([&first["verdict"], &second["verdict"]], ["real", "real"]);
+    assert_eq!(first["replay"], second["replay"]);
+}

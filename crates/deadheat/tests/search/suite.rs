@@ -420,6 +420,8 @@ fn a_very_long_test_gets_only_the_proof_of_its_race_unless_it_has_a_budget() {
         with_budget.contains("\n1 real") && !with_budget.contains("not run in both orders"),
         "{with_budget}"
     );
+    let for_harm = text(&["--fail-on", "harmful"]);
+    assert!(!for_harm.contains("not run in both orders"), "{for_harm}");
 }
 
 #[test]

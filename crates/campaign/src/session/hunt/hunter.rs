@@ -249,8 +249,12 @@ impl<'a> Hunter<'a> {
             self.go_on(true, "confirming")?;
             if has_races {
                 let directs = self.subject.options.is_enough(Verdict::Real) || self.scope != Scope::Whole;
-                let (ends_early, Findings { phase, races, .. }) = (self.is_costly(), &mut self.findings);
-                races.prove_new(&self.subject, phase, self.scope, directs, ends_early);
+                let steps = match &self.first {
+                    (Scope::Whole, run) if run.end != RunEnd::Stopped => run.counts.steps,
+                    _ => u64::MAX,
+                };
+                let (whole, Findings { phase, races, .. }) = (self.is_costly().then_some(steps), &mut self.findings);
+                races.prove_new(&self.subject, phase, self.scope, directs, whole);
             } else {
                 self.baseline(true)?;
                 self.findings.failures.judge(&self.subject, &self.findings.phase);

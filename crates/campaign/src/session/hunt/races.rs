@@ -68,20 +68,25 @@ impl Races {
     pub(super) fn prove_stopped(&mut self, subject: &Subject<'_>, phase: &PhaseOne) -> Result<(), RunError> {
         match subject.options.extent {
             Extent::Detect => Ok(()),
-            _ => self.prove_with(subject, subject.judge(), phase, (true, true), |judge, case| {
-                judge.prove_by_meeting(case)
-            }),
+            _ => self.prove_with(
+                subject,
+                subject.judge(),
+                phase,
+                (true, Some(u64::MAX)),
+                |judge, case| judge.prove_by_meeting(case),
+            ),
         }
     }
 
-    /// Tries to prove the candidates that are new or have become precise.
+    /// Tries to prove the candidates that are new or have become precise. If runs are costly, `whole` has the steps of one, and
+    /// those of the proofs end early.
     pub(super) fn prove_new(
         &mut self,
         subject: &Subject<'_>,
         phase: &PhaseOne,
         scope: Scope,
         directs: bool,
-        ends_early: bool,
+        whole: Option<u64>,
     ) {
         let rules = Rules {
             plan: scope.apply(subject.rules.plan.clone()),
@@ -91,9 +96,7 @@ impl Races {
             rules: &rules,
             ..subject.judge()
         };
-        if let Err(error) = self.prove_with(subject, judge, phase, (directs, ends_early), |judge, case| {
-            judge.prove(case)
-        }) {
+        if let Err(error) = self.prove_with(subject, judge, phase, (directs, whole), |judge, case| judge.prove(case)) {
             subject.note_error(error);
         }
     }
@@ -104,7 +107,7 @@ impl Races {
         subject: &Subject<'_>,
         judge: Judge<'_>,
         phase: &PhaseOne,
-        (directs, ends_early): (bool, bool),
+        (directs, whole): (bool, Option<u64>),
         prove: Prove,
     ) -> Result<(), RunError> {
         self.revision = phase.candidates.revision();
@@ -119,11 +122,11 @@ impl Races {
         subject.suppress(&mut new, &mut Vec::new(), phase);
         new.sort_by_key(|c| !c.precise);
         let mut cases: Vec<Case> = new.iter().map(|c| self.case(subject, c, phase)).collect();
-        let stop = subject.stopper();
+        let (stop, ends_early) = (subject.stopper(), whole.is_some());
         if ends_early {
-            allocation::prove_unordered(judge, &mut cases, true, &stop)?;
+            allocation::prove_unordered(judge, &mut cases, whole, &stop)?;
         }
-        allocation::prove_unordered(judge, &mut cases, false, &stop)?;
+        allocation::prove_unordered(judge, &mut cases, None, &stop)?;
         let rest = match ends_early {
             true => Scope::Beginning.apply(judge.rules.plan.clone()),
             false => judge.rules.plan.clone(),
@@ -202,9 +205,10 @@ impl Races {
 }
 
 impl Subject<'_> {
-    /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the proof.
+    /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the proof,
+    /// unless the session fails only on harm.
     pub(super) fn explains(&self, allowance: Allowance) -> bool {
-        !self.has_price || !allowance.is_least()
+        !self.has_price || !allowance.is_least() || self.options.fails_on > Verdict::Real
     }
 
     /// Hands the proven ones of these races to the session.
