@@ -239,7 +239,7 @@ impl HappensBefore {
             return self.drop_any_hold(thread, lock, mode);
         };
         t.lockset = held.locksets[0];
-        self.section_ends(thread, lock);
+        self.section_ends(thread, lock, mode);
         Some(mode)
     }
 
@@ -266,7 +266,7 @@ impl HappensBefore {
         } else {
             self.locksets.without(t.lockset, lock, mode)
         };
-        self.section_ends(thread, lock);
+        self.section_ends(thread, lock, mode);
         Some(mode)
     }
 }

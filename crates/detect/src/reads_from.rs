@@ -4,7 +4,8 @@
 //! full clock takes every unlock-to-lock edge, so it hides races behind locks that two threads merely happened to take
 //! in turn. With [`HappensBefore::follow_reads`] the hybrid clock takes the edges in between: a thread that holds a lock
 //! and reads a value that another thread wrote under the same lock is ordered after that thread's unlock. Write-write
-//! and read-write conflicts give no edge. Every such edge is also an edge of the full clock, so no data race is hidden.
+//! and read-write conflicts give no edge, nor do two sections that both hold the lock for reading. Every such edge is also an
+//! edge of the full clock, so no data race is hidden.
 //!
 //! The hybrid epoch then advances at the unlock of every section that has written, and a write's context identifies its
 //! critical section. Sections that only read, as in a loop that polls, share their context.
@@ -14,6 +15,7 @@
 
 use crate::context::EPOCHS;
 use crate::happens_before::HappensBefore;
+use crate::locks::Held;
 use crate::lockset::{LockId, Lockset};
 use crate::vector_clock::{Epoch, VectorClock};
 use alloc::vec::Vec;
@@ -28,6 +30,7 @@ const NEAR_PAGES: usize = 2;
 #[derive(Clone, Copy)]
 struct Unlock {
     lock: LockId,
+    mode: LockMode,
     /// The thread's epoch that ended here.
     epoch: Epoch,
     /// The index of what the thread knew of other threads.
@@ -63,7 +66,7 @@ impl Unlocks {
     }
 
     #[inline(always)]
-    fn push(&mut self, lock: LockId, epoch: Epoch, clock: &VectorClock, version: u32) {
+    fn push(&mut self, (lock, mode): (LockId, LockMode), epoch: Epoch, clock: &VectorClock, version: u32) {
         if self.copies == 0 || self.version != version {
             if self.clocks.len() == self.copies {
                 self.clocks.push(VectorClock::new());
@@ -75,22 +78,32 @@ impl Unlocks {
         self.locks |= 1 << (lock.0 % 64);
         self.list.push(Unlock {
             lock,
+            mode,
             epoch,
             clock: self.copies as u32 - 1,
         });
     }
 
-    /// The first unlock of `lock` in or after `epoch`, which is the one at `offset` in the block or an earlier one.
+    /// The first unlock in or after `epoch` of a section that excludes `held`. The epoch is the one at `offset` in the block or an
+    /// earlier one.
     #[inline(always)]
-    fn find(&self, lock: LockId, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
+    fn find(&self, held: &Held, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
+        let lock = held.lock;
         let skipped = *self
             .before
             .get(offset)
             .filter(|_| self.locks >> (lock.0 % 64) & 1 == 1)?;
         let mut later = self.list[skipped.into()..].iter();
-        let unlock = later.find(|unlock| unlock.lock == lock && unlock.epoch >= epoch)?;
+        let unlock =
+            later.find(|unlock| unlock.lock == lock && unlock.epoch >= epoch && excludes(held.mode, unlock.mode))?;
         Some((unlock.epoch, &self.clocks[unlock.clock as usize]))
     }
+}
+
+/// Whether two threads cannot hold a lock in these modes at once.
+#[inline(always)]
+fn excludes(one: LockMode, other: LockMode) -> bool {
+    one == LockMode::Write || other == LockMode::Write
 }
 
 /// What a read means for the order of the run.
@@ -139,11 +152,11 @@ impl HappensBefore {
         let (written, t) = (self.contexts.get(writer), &mut self.threads[reader.index()]);
         let mut edge = ReadEdge::None;
         for held in &t.held[t.held.len().saturating_sub(MAX_LOCKS)..] {
-            let is_common = written.lockset == t.lockset
+            let is_common = written.lockset == t.lockset && held.mode == LockMode::Write
                 || written.lockset == Lockset::UNKNOWN
                 || [LockMode::Write, LockMode::Read]
                     .into_iter()
-                    .any(|mode| self.locksets.contains(written.lockset, held.lock, mode));
+                    .any(|mode| excludes(held.mode, mode) && self.locksets.contains(written.lockset, held.lock, mode));
             let is_new = written.lockset != Lockset::UNKNOWN && t.clocks.hybrid.get(written.thread) < written.epoch;
             let pages = if !is_common {
                 0
@@ -153,8 +166,7 @@ impl HappensBefore {
                 NEAR_PAGES
             };
             let mut pages = self.contexts.unlocks_after(writer).take(pages);
-            let Some((epoch, others)) = pages.find_map(|(page, offset)| page.find(held.lock, written.epoch, offset))
-            else {
+            let Some((epoch, others)) = pages.find_map(|(page, offset)| page.find(held, written.epoch, offset)) else {
                 continue;
             };
             // A later unlock stands in for one that is gone, and adds no order if the write has it.
@@ -180,11 +192,11 @@ impl HappensBefore {
 
     /// The thread's outermost hold of `lock` ends.
     #[inline(always)]
-    pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId) {
+    pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
         let t = &mut self.threads[thread.index()];
         if self.follows_reads && t.has_written_under_lock {
             if let Some(unlocks) = self.contexts.next_unlocks(thread) {
-                unlocks.push(lock, t.clocks.hybrid.get(thread), &t.clocks.hybrid, t.version);
+                unlocks.push((lock, mode), t.clocks.hybrid.get(thread), &t.clocks.hybrid, t.version);
             }
             t.clocks.hybrid.advance(thread);
             t.has_written_under_lock = t.lockset != Lockset::EMPTY;
@@ -241,6 +253,26 @@ mod tests {
         assert_eq!(hb.read_from(B, written), ReadEdge::None);
         hb.acquired(B, other, LockMode::Write);
         assert_eq!(hb.read_from(B, written), ReadEdge::None);
+    }
+
+    #[test]
+    fn one_of_the_sections_must_exclude_the_other() {
+        use LockMode::{Read, Write};
+        for (writers, readers, edge) in [
+            (Read, Read, ReadEdge::None),
+            (Read, Write, ReadEdge::New),
+            (Write, Read, ReadEdge::New),
+        ] {
+            let (mut hb, [lock, _]) = run();
+            hb.acquired(A, lock, writers);
+            let written = hb.context(A, false);
+            hb.wrote(written);
+            hb.released(A, lock, writers);
+            // The value does not come from this section.
+            write_under(&mut hb, A, lock);
+            hb.acquired(B, lock, readers);
+            assert_eq!(hb.read_from(B, written), edge, "{writers:?} {readers:?}");
+        }
     }
 
     #[test]
