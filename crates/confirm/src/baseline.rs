@@ -50,6 +50,7 @@ impl Baseline {
     /// The baseline of a program whose first run did not fail, until more is known.
     pub fn assumed(executor: Executor<'_>, first: &Run) -> Baseline {
         let started = first.records.started.as_ref();
+        let own_end = first.records.ended.as_ref().filter(|_| !first.records.ended_early);
         Baseline {
             fifo: vec![Outcome::Exit(0)],
             native: Outcome::Exit(0),
@@ -62,7 +63,7 @@ impl Baseline {
             dying_children: 0,
             poison: true,
             run: first.clone(),
-            fifo_plan: plans::baseline().with_ending(Ending::after(0)),
+            fifo_plan: plans::baseline().with_ending(Ending::after(own_end.map_or(0, |ended| ended.virtual_ns))),
         }
     }
 

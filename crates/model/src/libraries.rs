@@ -37,7 +37,9 @@ pub enum Known {
     AtomicWrapper,
     /// Parts of the names of functions in which a library's lock puts its waiters to sleep.
     LockSlowPath,
-    /// The same for the functions that take a lock only if it is free.
+    /// The beginnings of such names in prebuilt libraries, which call a lock by its public function.
+    LibraryLock,
+    /// Parts of the names of functions that take a lock only if it is free.
     TryLock,
     /// The functions of the C library that start a process or a thread.
     StartUp,
@@ -89,8 +91,9 @@ impl Known {
             Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/"],
             Known::LockSlowPath => &[
                 "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
-                "lock_shared_slow", "LockSlow", "g_mutex_lock", "QBasicMutex::lock",
+                "lock_shared_slow", "LockSlow",
             ],
+            Known::LibraryLock => &["g_mutex_lock", "QBasicMutex::lock"],
             Known::TryLock => &["try_lock", "trylock", "TryLock", "tryLock", "try_read", "try_write", "try_acquire"],
             Known::StartUp => &["_start", "start_thread", "__libc_start_main", "clone", "clone3"],
         }

@@ -64,6 +64,8 @@ pub struct OpenGroup {
     pub is_leading: bool,
     /// Its first tries are an attempt at a proof: the first run showed it, or a run left it unordered.
     pub is_urgent: bool,
+    /// A run left it unordered, so its test cannot pass while it has no proof.
+    pub is_unordered: bool,
     /// Hunts with other inputs or tests have tried it.
     pub is_shared: bool,
 }

@@ -3,7 +3,7 @@
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
 use deadheat_confirm::candidate::Shown;
-use deadheat_model::{LockMode, ObjectKind, WaitReason};
+use deadheat_model::{Known, LockMode, ObjectKind, WaitReason};
 use deadheat_report::finding::Frame;
 use deadheat_report::task::Task;
 use deadheat_wire::record::{Contended, Held, Waiting};
@@ -51,7 +51,7 @@ impl Stuck {
 }
 
 fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
-    let is_slow_path = |frame: &Frame| deadheat_model::Known::LockSlowPath.is_in(&frame.function);
+    let is_slow_path = |frame: &Frame| Known::LockSlowPath.is_in(&frame.function) || Known::LibraryLock.starts(&frame.function);
     described.stack(&thread.stack, false).iter().any(is_slow_path)
 }
 

@@ -11,16 +11,30 @@ use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
 use std::collections::HashMap;
 
-/// Proves the candidates that detection saw unordered, with one run for each schedule that showed some. Given the steps of a
-/// `whole` run, that run ends when it has observed as many pairs as it is to prove. A candidate can have several pairs, so further runs
-/// are made for the others.
+/// Where the runs of proofs end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProofEnd {
+    /// They end with the program.
+    Whole,
+    /// They end when they have observed as many pairs as they are to prove. A candidate can have several pairs, so further runs are made
+    /// for the others.
+    Early {
+        /// The steps of a whole run, if one has ended.
+        whole_steps: Option<u64>,
+    },
+}
+
+/// Proves the candidates that detection saw unordered, with one run for each schedule that showed some.
 pub fn prove_unordered(
     judge: Judge<'_>,
     cases: &mut [Case],
-    whole: Option<u64>,
+    end: ProofEnd,
     stop: &dyn Fn() -> bool,
 ) -> Result<(), RunError> {
-    let ends_early = whole.is_some();
+    let (ends_early, whole) = match end {
+        ProofEnd::Whole => (false, None),
+        ProofEnd::Early { whole_steps } => (true, whole_steps),
+    };
     let is_due = |case: &&mut Case| case.tries == 0 && case.targets.unordered && case.seen.is_some();
     let mut open: Vec<&mut Case> = cases.iter_mut().filter(is_due).collect();
     while let Some(schedule) = open.first().and_then(|case| case.seen.clone()).filter(|_| !stop()) {
@@ -29,7 +43,7 @@ pub fn prove_unordered(
             .collect();
         let (mut rules, before) = (judge.rules.clone(), group.len());
         rules.plan.extension.second.ends_after = if ends_early { before as u32 } else { 0 };
-        Judge { rules: &rules, ..judge }.prove_recorded(&mut group, &schedule, whole.unwrap_or(u64::MAX))?;
+        Judge { rules: &rules, ..judge }.prove_recorded(&mut group, &schedule, whole)?;
         group.retain(is_due);
         if ends_early && group.len() < before {
             open.extend(group);

@@ -2,11 +2,13 @@
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
+use crate::outcome::ends::stalled::{TOLERATED_NS, has_long_stall};
 pub use crate::outcome::shown::Shown;
 use crate::run::Run;
 use crate::run::records::Of;
 use crate::verdict::hang;
 use deadheat_model::{Harm, SiteId, ThreadId};
+use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Scheduling, Side, Targets};
 use deadheat_wire::record::{Meeting, Notice, Unordered, UnseenPlace};
 use std::sync::Arc;
@@ -84,7 +86,11 @@ impl Rules {
         if let Policy::RaceDirected { last, .. } = &mut plan.policy {
             *last = case.last;
         }
-        plan.extension.third.postpones_at = case.address.filter(|_| number % WALK == 1 && case.met == 0);
+        if case.keeps_sleeps {
+            let limit = StallLimit { ns: TOLERATED_NS, fast_steps: 0 };
+            plan.extension.second.stall_limit.get_or_insert(limit);
+        }
+        plan.extension.third.postpones_at = case.address.filter(|_| number % WALK == 1 && case.met == 0 && !case.keeps_sleeps);
         plan
     }
 
@@ -209,6 +215,9 @@ pub struct Case {
     /// A thread that comes to its statement in the way of the others, as the last try that missed showed: it comes last in
     /// the next one.
     pub(crate) last: Option<ThreadId>,
+    /// The last try ended a sleep early, and did little before it missed the pair. A stress test often lasts as long as a sleep, so the
+    /// next try ends none early.
+    pub(crate) keeps_sleeps: bool,
     /// Tries that were directed at others too.
     pub together: u32,
     /// Tries of which nothing can be said: stopped by a limit.
@@ -245,7 +254,7 @@ impl Case {
     }
 
     /// Counts a directed try. If it missed the pair, and did not end early, it tells who comes last in the next one.
-    pub(crate) fn note_directed(&mut self, plan: &Plan, run: &Run, hit: bool, tells_nothing: bool) {
+    pub(crate) fn note_directed(&mut self, plan: &Plan, (run, usual): (&Run, &Run), hit: bool, tells_nothing: bool) {
         let Policy::RaceDirected {
             postponements: 1..,
             last,
@@ -254,6 +263,8 @@ impl Case {
         else {
             return;
         };
+        let is_short = run.records.counts().steps < usual.records.counts().steps / 2;
+        self.keeps_sleeps = !hit && !self.keeps_sleeps && is_short && has_long_stall(run);
         self.directed += 1;
         self.directed_hits += u32::from(hit);
         if !tells_nothing {

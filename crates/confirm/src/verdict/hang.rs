@@ -13,7 +13,7 @@ use deadheat_wire::plan::Plan;
 use deadheat_wire::record::EndKind;
 
 /// The bound of idling is so many times larger.
-const PATIENCE: u64 = 8;
+pub const PATIENCE: u64 = 8;
 
 /// The plan with the larger bound.
 pub fn patient(mut plan: Plan) -> Plan {

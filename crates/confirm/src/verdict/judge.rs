@@ -70,7 +70,7 @@ impl Judge<'_> {
         if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
             (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
             case.met += u32::from(met);
-            case.note_directed(&plan, &run, true, true);
+            case.note_directed(&plan, (&run, &self.baseline.run), true, true);
             self.show(case, &plan, run)?;
         }
         Ok(())
@@ -105,7 +105,7 @@ impl Judge<'_> {
         case.met += u32::from(met);
         case.hits += u32::from(hit);
         let harm = self.baseline.harm(&outcome);
-        case.note_directed(&plan, &run, hit, met || harm.is_some());
+        case.note_directed(&plan, (&run, &self.baseline.run), hit, met || harm.is_some());
         if let Some(harm) = harm {
             case.harms += 1;
             if case.harm.is_none() || !met {
@@ -225,7 +225,8 @@ impl Judge<'_> {
     /// Takes a hit as the execution that shows the pair, with the other order beside it.
     ///
     /// A client is outside of control, and may be faster or slower the next time: then the pair must have met in the
-    /// repetition too. That it met is certain in each of the two, whatever else differs.
+    /// repetition too. That it met is certain in each of the two, whatever else differs. The same holds for a parent that goes on in
+    /// real time while its child works.
     pub(crate) fn show(&self, case: &mut Case, plan: &Plan, run: Run) -> Result<(), RunError> {
         let Some(hash) = run.records.schedule_hash() else {
             case.unrepeated += 1;
@@ -235,7 +236,8 @@ impl Judge<'_> {
         let same = again.same() && Outcome::of(again.run()).alike(&Outcome::of(&run));
         let of_pair_alone = matches!(&plan.mode, Mode::Confirm(of) if (&of.first, &of.second) == (&case.targets.first, &case.targets.second));
         let met_in = |run: &Run| meetings(&case.targets, run).next().is_some();
-        let varies = !same && self.executor.has_client() && of_pair_alone && met_in(&run) && met_in(again.run());
+        let has_others = self.executor.has_client() || !run.records.children.is_empty();
+        let varies = !same && has_others && of_pair_alone && met_in(&run) && met_in(again.run());
         if !same && !varies {
             case.unrepeated += 1;
             return Ok(());

@@ -76,23 +76,31 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
+    /// Proves those of the cases that a run with this schedule leaves unordered. The others get no try.
     ///
     /// A run that ends early may leave some for a later call. If it has made two thirds of the steps of a `whole` run, one more run
     /// that shows all costs less than a repetition of each.
-    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling, whole: u64) -> Result<(), RunError> {
+    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling, whole: Option<u64>) -> Result<(), RunError> {
         let mut plan = self.scheduled(schedule, joined(cases));
         let Some(mut run) = self.executor.try_run(&plan)? else {
             return Ok(());
         };
-        cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let shows = |case: &Case, run: &Run| case.unordered(run).is_some();
+        let ends_after = plan.extension.second.ends_after;
+        let is_whole = (ends_after == 0 || run.records.observations < ends_after) && !Outcome::of(&run).inconclusive();
+        for case in cases.iter_mut() {
+            case.note_unseen(&run);
+            // Unseen code has spoilt this schedule, so no try repeats it.
+            if is_whole && !shows(case, &run) && !case.unseen.is_empty() && !case.is_cut {
+                case.seen = None;
+            }
+        }
         let shown = |run: &Run| cases.iter().filter(|case| shows(case, run)).count();
         if shown(&run) == 0 {
             return Ok(());
         }
-        let has_ended_late =
-            run.records.observations == plan.extension.second.ends_after && run.records.counts().steps / 2 > whole / 3;
+        let is_late = whole.is_some_and(|whole| run.records.counts().steps / 2 > whole / 3);
+        let has_ended_late = is_late && run.records.observations == ends_after;
         if has_ended_late && shown(&run) < cases.len() {
             let mut longer = plan.clone();
             longer.extension.second.ends_after = 0;
@@ -100,6 +108,7 @@ impl Judge<'_> {
                 (plan, run) = (longer, more);
             }
         }
+        cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let (plan, run) = self.with_end(plan, run)?;
         if Outcome::of(&run).inconclusive() {
             return Ok(());

@@ -52,7 +52,7 @@ impl Judge<'_> {
         while tried.tries < tries && case.shown.is_none() {
             let plan = restrict(self.rules.try_plan(&tried));
             if let Some(run) = self.run_for_proofs(&mut [case], &plan)? {
-                tried.note_directed(&plan, &run, false, false);
+                tried.note_directed(&plan, (&run, &self.baseline.run), false, false);
             }
             tried.tries += 1;
         }

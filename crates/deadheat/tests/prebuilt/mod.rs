@@ -190,3 +190,14 @@ fn a_thread_that_yields_between_locks_of_the_library_does_not_seem_to_hang() {
     let (_, report) = place.run(&["test", "--effort=quick", "./program", "--", "yields"]);
     assert_has(&report, &["1 test: 1 clean"]);
 }
+
+#[test]
+fn the_few_tries_of_a_quick_test_allow_for_event_loops_and_timed_stress() {
+    let place = project("prebuilt-timed");
+    let flags = ["-O1", "-w", "-L.", "-Wl,-rpath,$ORIGIN", "-lsync"];
+    place.build_with("cc", "timed.c", include_str!("timed.c"), &flags);
+    for mode in ["event-loop", "stress"] {
+        let (_, report) = place.run(&["test", "--effort=quick", "--budget=10m", "./timed", "--", mode]);
+        assert_has(&report, &["real data race on global `unguarded`"]);
+    }
+}

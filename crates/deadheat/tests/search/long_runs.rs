@@ -203,3 +203,24 @@ int main(void) {
     assert_eq!([&first["verdict"], &second["verdict"]], ["real", "real"]);
     assert_eq!(first["replay"], second["replay"]);
 }
+
+#[test]
+fn a_test_that_repeats_a_sleep_for_minutes_needs_one_run() {
+    const SLOW: &str = r#"
+#include <pthread.h>
+#include <unistd.h>
+static void *work(void *unused) {
+    for (int round = 0; round < 300; round++) sleep(1);
+    return unused;
+}
+int main(void) {
+    pthread_t thread;
+    pthread_create(&thread, 0, work, 0);
+    pthread_join(thread, 0);
+}
+"#;
+    let place = Place::new("search-slow-test");
+    place.build("slow", SLOW);
+    let (_, text) = place.run(&["test", "--effort=quick", "./slow"]);
+    assert!(text.contains("1 test: 1 clean\nnothing real found; 1 run,"), "{text}");
+}

@@ -3,9 +3,12 @@
 //! A jump reaches ±2 GiB. The place is tried at fixed distances from the module, below a position
 //! independent executable (its heap grows above) and above a library (the program's own mappings grow
 //! below), with `MAP_FIXED_NOREPLACE`: so it is the same in every run, and the kernel's choice for the
-//! program's own mappings stays what it would have been.
+//! program's own mappings stays what it would have been. There are few such places above the libraries, so further stubs follow
+//! the last ones.
 
+use crate::base::held::Shared;
 use crate::base::sys::sys;
+use core::cell::Cell;
 
 /// Distance between two tries.
 const STEP: u64 = 32 << 20;
@@ -14,6 +17,9 @@ const REACH: u64 = (2 << 30) - (64 << 20);
 /// Above this address libraries live; below it the executable and its heap.
 const LIBRARIES: u64 = 0x7000_0000_0000;
 const PAGE: u64 = 4096;
+
+/// The ends of the last pages for the executable and for libraries.
+static ENDS: Shared<[Cell<u64>; 2]> = Shared([Cell::new(0), Cell::new(0)]);
 
 /// Pages for code: writable until [`Pages::seal`].
 pub struct Pages {
@@ -32,17 +38,12 @@ impl Pages {
         }
         let below = |n: u64| (low & !(PAGE - 1)).checked_sub(n * STEP + len);
         let above = |n: u64| (high.div_ceil(PAGE) * PAGE).checked_add(n * STEP);
-        (1..REACH / STEP)
-            .flat_map(|n| {
-                if low < LIBRARIES {
-                    [below(n), above(n)]
-                } else {
-                    [above(n), below(n)]
-                }
-            })
-            .flatten()
-            .filter(|&at| at >= PAGE && is_near(at))
-            .find_map(|at| Pages::map(at, len))
+        let sides = |n| if low < LIBRARIES { [below(n), above(n)] } else { [above(n), below(n)] };
+        let end = &ENDS[usize::from(low >= LIBRARIES)];
+        let places = [end.get()].into_iter().chain((1..REACH / STEP).flat_map(sides).flatten());
+        let pages = places.filter(|&at| at >= PAGE && is_near(at)).find_map(|at| Pages::map(at, len))?;
+        end.set(pages.start + len);
+        Some(pages)
     }
 
     fn map(at: u64, len: u64) -> Option<Pages> {
@@ -117,5 +118,17 @@ pub fn forbids_writable_code() -> bool {
             sys!(libc::SYS_munmap, page, 4096usize);
         }
         matches!(-page as i32, libc::EACCES | libc::EPERM) && page < 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn further_stubs_follow_the_last_ones() {
+        let code = further_stubs_follow_the_last_ones as *const () as u64;
+        let starts = [(); 8].map(|()| Pages::reserve(code, code + 1, 100).unwrap().start);
+        assert!(starts.windows(2).all(|pair| pair[1] == pair[0] + PAGE), "{starts:x?}");
     }
 }

@@ -8,14 +8,16 @@ use core::sync::atomic::{AtomicPtr, AtomicU8};
 const LEAF: u64 = 64 << 20;
 const LEAVES: usize = ((RANGES[0].end - RANGES[0].start + RANGES[1].end - RANGES[1].start) / LEAF) as usize;
 const LEAF_BYTES: usize = (LEAF / 16 / 8) as usize;
+const TABLE_BYTES: usize = LEAVES * size_of::<AtomicPtr<AtomicU8>>();
 
 /// The leaves' table, mapped with the first free.
 static TABLE: AtomicPtr<AtomicPtr<AtomicU8>> = AtomicPtr::new(core::ptr::null_mut());
 
-fn map(bytes: usize) -> *mut u8 {
+/// Maps the table, which is part 0, or a leaf. Each has a place of its own, since the kernel would put it among the program's mappings.
+fn map(part: usize, bytes: usize) -> *mut u8 {
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
     // Near the runtime's other memory, far from the program's.
-    let hint = 0x1280_0000_0000usize;
+    let hint = 0x1280_0000_0000usize + part * LEAF_BYTES.max(TABLE_BYTES).next_power_of_two();
     // SAFETY: a new mapping that replaces nothing.
     let at = unsafe { sys!(libc::SYS_mmap, hint, bytes, 3i32, flags, -1i32, 0usize) };
     if at < 0 && at > -4096 {
@@ -69,7 +71,7 @@ pub fn clear(start: u64) {
 pub fn set(start: u64) {
     let Some((leaf, at, bit)) = place(start) else { return };
     if TABLE.load(Relaxed).is_null() {
-        TABLE.store(map(LEAVES * size_of::<AtomicPtr<AtomicU8>>()).cast(), Release);
+        TABLE.store(map(0, TABLE_BYTES).cast(), Release);
     }
     let table = TABLE.load(Relaxed);
     if table.is_null() {
@@ -79,7 +81,7 @@ pub fn set(start: u64) {
     unsafe {
         let slot = &*table.add(leaf);
         if slot.load(Relaxed).is_null() {
-            slot.store(map(LEAF_BYTES).cast(), Release);
+            slot.store(map(1 + leaf, LEAF_BYTES).cast(), Release);
         }
         let leaf = slot.load(Relaxed);
         if !leaf.is_null() {

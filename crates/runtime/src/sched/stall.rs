@@ -1,4 +1,4 @@
-//! Partial deadlocks: some threads wait without a deadline, while the others only repeat themselves.
+//! Partial deadlocks: some threads wait without a deadline, while the others only repeat themselves. If none waits so, it is a livelock.
 //!
 //! A thread that ticks or polls keeps such a run alive. It is called a hang once virtual time is far beyond that of the
 //! baseline runs, and for a long time no thread has waited or yielded at a new call stack.
@@ -101,7 +101,12 @@ pub fn note_spin(t: &Thread) {
     }
 }
 
-/// The threads that are blocked, if the run has stalled.
+/// The waits since a stack was last new.
+pub fn waits() -> u64 {
+    STALL.borrow().waits
+}
+
+/// The threads that are blocked, if the run has stalled. There are none in a livelock.
 #[inline]
 pub fn blocked_threads() -> Option<Vec<ThreadId>> {
     let (stall, now) = (&mut *STALL.borrow_mut(), clock::now());
@@ -114,7 +119,8 @@ pub fn blocked_threads() -> Option<Vec<ThreadId>> {
     if (quiet..DISTANT).contains(&alarm.saturating_sub(now)) {
         return None;
     }
-    blocked_beside_repeating(stall, now)
+    // Until some run has ended, a loop of sleeps may be all that the program does.
+    blocked_beside_repeating(stall, now).filter(|blocked| !blocked.is_empty() || stall.baseline_ns > 0)
 }
 
 /// The same when an alarm is about to kill the process, so that there is no more time to wait.
@@ -122,7 +128,8 @@ pub fn blocked_at_time_limit() -> Option<Vec<ThreadId>> {
     let (stall, now) = (&*STALL.borrow(), clock::now());
     let quiet = now.checked_sub(stall.since)?;
     // Most of the run must have gone by without anything new.
-    (quiet >= stall.since.max(stall.baseline_ns.saturating_mul(2))).then(|| blocked_beside_repeating(stall, now))?
+    let is_long = quiet >= stall.since.max(stall.baseline_ns.saturating_mul(2));
+    blocked_beside_repeating(stall, now).filter(|blocked| is_long && !blocked.is_empty())
 }
 
 fn blocked_beside_repeating(stall: &Stall, now: u64) -> Option<Vec<ThreadId>> {
@@ -142,5 +149,5 @@ fn blocked_beside_repeating(stall: &Stall, now: u64) -> Option<Vec<ThreadId>> {
     if stall.is_spinning() {
         blocked = table::threads().map(|t| t.id).collect();
     }
-    (!blocked.is_empty()).then_some(blocked)
+    Some(blocked)
 }

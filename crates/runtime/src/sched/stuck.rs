@@ -36,6 +36,9 @@ pub fn hang(yields: u64) -> ! {
 
 /// These threads wait without a deadline, and the others only repeat themselves.
 pub fn stalled(blocked: &[ThreadId]) -> ! {
+    if blocked.is_empty() {
+        hang(super::stall::waits());
+    }
     end(Stuck::Stalled(blocked), EndKind::Hang)
 }
 

@@ -8,6 +8,7 @@ use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_confirm::ends::{Ends, Note};
+use deadheat_confirm::hang::PATIENCE;
 use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
 use deadheat_confirm::{Account, Baseline, Executor, Outcome, Run, RunError, Stage};
 use deadheat_planner::{Schedule, Scope};
@@ -58,7 +59,12 @@ pub(in crate::session) fn first_detection(
     scope: Scope,
     max_steps: Option<u64>,
 ) -> Result<Detection, RunError> {
-    let mut plan = scope.apply(detection::plan(Policy::Fifo).with_ending(Ending::after(0)));
+    // A stress test that yields looks like a partial deadlock until it ends, and it takes many long runs to correct that mistake.
+    let ending = Ending::Expected {
+        virtual_ns: 0,
+        patience: PATIENCE,
+    };
+    let mut plan = scope.apply(detection::plan(Policy::Fifo).with_ending(ending));
     let of_scope = plan.extension.second.max_steps;
     plan.extension.second.max_steps = max_steps.unwrap_or(of_scope);
     let mut detection = Detection::first_run(stage.executor(), Schedule::first().apply(&plan), true)?;

@@ -9,6 +9,7 @@ use super::subject::Subject;
 use crate::budget::reserve;
 use crate::options::{Extent, HuntError};
 use crate::predict::detection::{Detection, Passes};
+use crate::prove::allocation::ProofEnd;
 use crate::search::summary;
 use deadheat_confirm::Account;
 use deadheat_dpor::Explorer;
@@ -160,10 +161,10 @@ impl<'a> Hunter<'a> {
             self.runs.follow_lead(&self.subject, &mut self.findings)?;
         }
         self.prove()?;
-        if self.subject.has_price && self.subject.directs() {
-            let (is_long, Findings { phase, races, .. }) = (self.first.1.is_long(), &mut self.findings);
+        if self.subject.has_price && self.subject.directs() && self.first.1.is_long() {
+            let (whole, Findings { phase, races, .. }) = (self.first.1.counts.detection_cost(), &mut self.findings);
             self.subject
-                .or_note(races.try_library_pairs(&self.subject, phase, is_long));
+                .or_note(races.try_library_pairs(&self.subject, phase, whole));
         }
         Ok(())
     }
@@ -249,12 +250,11 @@ impl<'a> Hunter<'a> {
             self.go_on(true, "confirming")?;
             if has_races {
                 let directs = self.subject.options.is_enough(Verdict::Real) || self.scope != Scope::Whole;
-                let steps = match &self.first {
-                    (Scope::Whole, run) if run.end != RunEnd::Stopped => run.counts.steps,
-                    _ => u64::MAX,
-                };
-                let (whole, Findings { phase, races, .. }) = (self.is_costly().then_some(steps), &mut self.findings);
-                races.prove_new(&self.subject, phase, self.scope, directs, whole);
+                let (scope, first) = &self.first;
+                let whole_steps = (*scope == Scope::Whole && first.end != RunEnd::Stopped).then_some(first.counts.steps);
+                let end = if self.is_costly() { ProofEnd::Early { whole_steps } } else { ProofEnd::Whole };
+                let Findings { phase, races, .. } = &mut self.findings;
+                races.prove_new(&self.subject, phase, self.scope, directs, end);
             } else {
                 self.baseline(true)?;
                 self.findings.failures.judge(&self.subject, &self.findings.phase);

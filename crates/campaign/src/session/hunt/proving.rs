@@ -119,7 +119,7 @@ impl Trials {
                 is_proven,
                 is_leading: is_proven,
                 is_urgent: true,
-                is_shared: false,
+                ..OpenGroup::default()
             }
         };
         let leading = self.leading();
@@ -132,6 +132,7 @@ impl Trials {
             Group::Races(members) => OpenGroup {
                 is_urgent: members.iter().any(|index| self.urgent[*index]),
                 is_shared: members[0] >= self.own,
+                is_unordered: members.iter().any(|index| self.candidates[*index].precise),
                 is_leading: leading[members[0]],
                 ..of(&self.cases, members)
             },
@@ -241,7 +242,7 @@ impl Races {
             .copied()
             .collect();
         tried.sort_unstable();
-        let had_proof_tries = |c: &Candidate| subject.has_price && subject.library_may_order(c);
+        let had_proof_tries = |c: &Candidate| self.has_tried_library_pairs && subject.library_may_order(c);
         let is_urgent = |c: &Candidate| c.precise || self.first.contains(&c.fingerprint()) && !had_proof_tries(c);
         let mut trials = Trials {
             cases: candidates.iter().map(|c| self.case(subject, c, phase)).collect(),
@@ -298,7 +299,8 @@ impl Races {
             .filter(|(_, case)| case.tries > 0)
         {
             let print = candidate.fingerprint();
-            if case.shown.is_some() || self.kept.get(&print).is_none_or(|(kept, _)| kept.shown.is_none()) {
+            let is_outdated = |(kept, precise): &(Case, bool)| kept.shown.is_none() && *precise <= candidate.precise;
+            if case.shown.is_some() || self.kept.get(&print).is_none_or(is_outdated) {
                 self.kept.insert(print, (case, candidate.precise));
             }
         }

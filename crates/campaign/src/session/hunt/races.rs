@@ -1,18 +1,19 @@
 //! The candidates of a hunt, and the proofs of those that detection has left unordered.
 
 use super::proving::Trials;
+use super::stored::aim_at_meeting;
 use super::subject::Subject;
 use crate::findings::describe::Names;
 use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
-use crate::prove::allocation;
+use crate::prove::allocation::{self, ProofEnd};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
-use deadheat_confirm::{Case, RunError};
+use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::Verdict;
-use deadheat_planner::{Allowance, Effort, Scope};
+use deadheat_planner::{Allowance, Cost, Effort, Scope};
 use std::collections::{HashMap, HashSet};
 
 /// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
@@ -33,6 +34,8 @@ pub(super) struct Races {
     pub first: HashSet<String>,
     /// Candidates that had an attempt at a proof, with whether they were precise then.
     attempts: HashSet<(String, bool)>,
+    /// Whether [`Races::try_library_pairs`] has stood in for the first tries of those.
+    pub has_tried_library_pairs: bool,
     /// The revision of the candidates at the last such attempt.
     revision: u32,
 }
@@ -72,21 +75,20 @@ impl Races {
                 subject,
                 subject.judge(),
                 phase,
-                (true, Some(u64::MAX)),
+                (true, ProofEnd::Early { whole_steps: None }),
                 |judge, case| judge.prove_by_meeting(case),
             ),
         }
     }
 
-    /// Tries to prove the candidates that are new or have become precise. If runs are costly, `whole` has the steps of one, and
-    /// those of the proofs end early.
+    /// Tries to prove the candidates that are new or have become precise.
     pub(super) fn prove_new(
         &mut self,
         subject: &Subject<'_>,
         phase: &PhaseOne,
         scope: Scope,
         directs: bool,
-        whole: Option<u64>,
+        end: ProofEnd,
     ) {
         let rules = Rules {
             plan: scope.apply(subject.rules.plan.clone()),
@@ -96,7 +98,7 @@ impl Races {
             rules: &rules,
             ..subject.judge()
         };
-        if let Err(error) = self.prove_with(subject, judge, phase, (directs, whole), |judge, case| judge.prove(case)) {
+        if let Err(error) = self.prove_with(subject, judge, phase, (directs, end), |judge, case| judge.prove(case)) {
             subject.note_error(error);
         }
     }
@@ -107,7 +109,7 @@ impl Races {
         subject: &Subject<'_>,
         judge: Judge<'_>,
         phase: &PhaseOne,
-        (directs, whole): (bool, Option<u64>),
+        (directs, end): (bool, ProofEnd),
         prove: Prove,
     ) -> Result<(), RunError> {
         self.revision = phase.candidates.revision();
@@ -122,11 +124,11 @@ impl Races {
         subject.suppress(&mut new, &mut Vec::new(), phase);
         new.sort_by_key(|c| !c.precise);
         let mut cases: Vec<Case> = new.iter().map(|c| self.case(subject, c, phase)).collect();
-        let (stop, ends_early) = (subject.stopper(), whole.is_some());
+        let (stop, ends_early) = (subject.stopper(), end != ProofEnd::Whole);
         if ends_early {
-            allocation::prove_unordered(judge, &mut cases, whole, &stop)?;
+            allocation::prove_unordered(judge, &mut cases, end, &stop)?;
         }
-        allocation::prove_unordered(judge, &mut cases, None, &stop)?;
+        allocation::prove_unordered(judge, &mut cases, ProofEnd::Whole, &stop)?;
         let rest = match ends_early {
             true => Scope::Beginning.apply(judge.rules.plan.clone()),
             false => judge.rules.plan.clone(),
@@ -159,26 +161,35 @@ impl Races {
         Ok(())
     }
 
-    /// Tries to prove the pairs that a prebuilt library may order. They are many and few of them race, so in a test with a price their
-    /// whole tries wait for its share. Until then, each gets tries in the beginning of a long run, and all share two whole runs.
+    /// Tries to prove the pairs of a long test that a prebuilt library may order. They are many and few of them race, so their whole tries
+    /// wait for the test's share. Until then, each gets tries in the beginning, and all share two whole runs. `whole` is the cost of one.
     pub(super) fn try_library_pairs(
         &mut self,
         subject: &Subject<'_>,
         phase: &PhaseOne,
-        is_long: bool,
+        whole: Cost,
     ) -> Result<(), RunError> {
         let is_due =
             |c: &&Candidate| subject.library_may_order(c) && !self.is_proven(c) && !subject.options.earlier.has(c);
         let mut due = Vec::from_iter(phase.candidates.iter().filter(is_due).cloned());
         subject.suppress(&mut due, &mut Vec::new(), phase);
         let mut cases = Vec::from_iter(due.iter().map(|c| self.case(subject, c, phase)));
-        let (judge, scope) = (subject.judge(), if is_long { Scope::Beginning } else { Scope::Whole });
+        let account = Account::default();
+        let judge = Judge {
+            executor: subject.executor().charging(&account),
+            ..subject.judge()
+        };
         let is_open = |case: &&mut Case| case.shown.is_none() && case.settled.is_none() && !subject.stop();
         let tries = Effort::Quick.least_tries(due.len());
         for case in cases.iter_mut().filter(is_open) {
-            judge.prove_in_tries(case, tries, |plan| scope.apply(plan))?;
+            judge.prove_in_tries(case, tries, |plan| Scope::Beginning.apply(plan))?;
+            // If the start-up is most of a run, its beginning is no cheaper than the whole.
+            self.has_tried_library_pairs |= account.spent() / Cost::from(tries) < whole / 2;
+            if !self.has_tried_library_pairs && case.shown.is_none() {
+                break;
+            }
         }
-        if let Some(Candidate { pair, .. }) = due.first().filter(|_| is_long) {
+        if let Some(Candidate { pair, .. }) = due.first().filter(|_| self.has_tried_library_pairs) {
             for witness in [&pair.first, &pair.second] {
                 let mut open = Vec::from_iter(cases.iter_mut().filter(is_open));
                 if !open.is_empty() {
@@ -198,8 +209,14 @@ impl Races {
         {
             subject.note_error(error);
         }
-        for (candidate, case) in new.iter().zip(cases).filter(|(_, case)| case.shown.is_some()) {
-            self.kept.insert(candidate.fingerprint(), (case, candidate.precise));
+        for (candidate, mut case) in new.iter().zip(cases) {
+            let is_spoilt = candidate.precise && case.shown.is_none() && case.seen.is_none() && !case.unseen.is_empty();
+            if is_spoilt && subject.baseline.entered_libraries().next().is_some() {
+                aim_at_meeting(&mut case, candidate);
+            }
+            if case.shown.is_some() || is_spoilt {
+                self.kept.insert(candidate.fingerprint(), (case, candidate.precise));
+            }
         }
     }
 }

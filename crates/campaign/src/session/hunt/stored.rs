@@ -33,6 +33,12 @@ pub(super) fn known(store: &Store, input: &Input, labels: &[String]) -> Result<(
     Ok(())
 }
 
+/// The tries of this case look only for a meeting of the two threads, and not for the lack of an order.
+pub(super) fn aim_at_meeting(case: &mut Case, candidate: &Candidate) {
+    let starts = [&candidate.pair.first, &candidate.pair.second].map(|witness| witness.access.bytes.start);
+    (case.targets.unordered, case.address) = (false, starts.into_iter().max());
+}
+
 impl Subject<'_> {
     /// The suspicions with these labels, or all, as candidates.
     pub(super) fn stored_candidates(
@@ -118,14 +124,13 @@ impl Subject<'_> {
     /// The case of a candidate, going on from what the store knows of it.
     pub(super) fn stored_case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
         let print = candidate.fingerprint();
-        let mut targets = candidate.targets.clone();
+        let mut case = Case::new(candidate.targets.clone());
         // Beside a prebuilt library the lack of an order rarely shows, and looking for it takes a trap at each entry.
-        targets.unordered = phase.sites.unordered_proves() && (candidate.precise || self.baseline.entered_libraries().next().is_none());
-        let mut case = Case::new(targets);
-        let starts = [&candidate.pair.first, &candidate.pair.second].map(|witness| witness.access.bytes.start);
-        case.address = starts.into_iter().max().filter(|_| !case.targets.unordered);
-        // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
-        if candidate.precise && case.targets.unordered {
+        case.targets.unordered = phase.sites.unordered_proves() && (candidate.precise || self.baseline.entered_libraries().next().is_none());
+        if !case.targets.unordered {
+            aim_at_meeting(&mut case, candidate);
+        } else if candidate.precise {
+            // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
             case.seen = candidate.context.schedule.clone();
         }
         let known = self

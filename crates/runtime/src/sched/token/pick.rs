@@ -188,6 +188,15 @@ impl Scheduler {
         usual.into_iter().chain(self.stalls.left()).min()
     }
 
+    /// Whether a thread may be held at a target until another one's wait for descriptors times out, as that of an event loop does. The
+    /// policy is offered such a timeout only after a look at the descriptors.
+    #[inline]
+    fn may_hold_for_poller(&self, t: &Thread, cause: Cause) -> bool {
+        let is_at_target = || matches!(t.next.get(), Operation::Access(_)) || self.standing.get() > 0 && cause != Cause::Point;
+        let times_out_soon = |other: &Thread| other.waits_outside() && other.timed() && !is_far(other, clock::now());
+        crowd::WAITING_OUTSIDE.get() > 0 && is_at_target() && table::threads().any(times_out_soon)
+    }
+
     /// Asks the policy, waiting for the world outside as long as nobody can run.
     pub(super) fn ask(&self, t: &Thread, cause: Cause) -> (&'static Thread, Option<Met>) {
         if let Some((_, since)) = self.ring.get()
@@ -206,7 +215,7 @@ impl Scheduler {
         if told {
             family::stirred();
         }
-        self.polled.set(told || due);
+        self.polled.set(told || due || self.may_hold_for_poller(t, cause));
         if self.polled.get() || self.others.get() && cause != Cause::Point {
             peer::stirred();
             if crowd::WAITING_OUTSIDE.get() > 0 {
