@@ -8,6 +8,9 @@
 //!
 //! A cycle in which every thread only owes the next one a signal is none: producers and consumers are always that.
 //!
+//! A lock word only takes part in an inversion of two locks. It has no signals of its own, and its library's inner locks would form
+//! a great many longer chains. The search of edges finds the other deadlocks on such words, so no inversion counts as cut.
+//!
 //! A chain starts at its lowest dependency, so each cycle is found once. Before the search, dependencies that
 //! lead nowhere (nobody holds what they want, nobody wants what they hold) are taken away until none is left
 //! (MagicFuzzer, Cai and Chan, ICSE 2012). Bounds: [`STEPS`], [`LENGTH`], [`CYCLES`]; what is cut is counted.
@@ -74,11 +77,14 @@ pub fn cycles(order: &LockOrder) -> Cycles {
             }
         }
     }
-    for &first in &live {
+    let (words, others): (Vec<u32>, Vec<u32>) = live.iter().partition(|at| all[**at as usize].wants.is_word());
+    for first in others {
         search.chain.push((first, None));
         search.extend(first);
         search.chain.pop();
     }
+    search.steps = 0;
+    words.into_iter().for_each(|first| search.find_inversions(first));
     search.found
 }
 
@@ -140,7 +146,7 @@ impl<'a> Search<'a> {
                 return;
             }
             self.steps += 1;
-            if link.0 < first || !self.conflicts(last, link) {
+            if link.0 < first || all[link.0 as usize].wants.is_word() || !self.conflicts(last, link) {
                 continue;
             }
             if link.0 == first {
@@ -165,6 +171,22 @@ impl<'a> Search<'a> {
                 self.extend(first);
             }
             self.chain.pop();
+        }
+    }
+
+    /// Closes the chains of two dependencies, of which the first wants a lock word and holds the lock that the second wants.
+    fn find_inversions(&mut self, first: u32) {
+        let (all, room) = (self.all, (STEPS - self.steps) as usize);
+        let holders = self.holders.get(&all[first as usize].wants).into_iter().flatten();
+        for link in Vec::from_iter(holders.take(room).copied()) {
+            self.steps += 1;
+            let wants = all[link.0 as usize].wants;
+            let wanted = all[first as usize].holds.iter().position(|hold| hold.resource == wants);
+            let can_close = wanted.is_some() && self.conflicts(link.0, (first, wanted)) && self.compatible(first, link.0);
+            if can_close && wants.is_lock() && self.found.cycles.len() < CYCLES {
+                self.chain = alloc::vec![(first, None), link];
+                self.close(wanted);
+            }
         }
     }
 

@@ -59,6 +59,11 @@ impl Resource {
         }
     }
 
+    /// Whether it is a word that has behaved as a lock.
+    pub fn is_word(self) -> bool {
+        self.kind == ObjectKind::LockWord
+    }
+
     /// Whether it is held by who took it, and by nobody else.
     pub fn is_lock(self) -> bool {
         use ObjectKind::*;
@@ -303,6 +308,23 @@ impl LockOrder {
     pub fn passed_through(&mut self, thread: ThreadId, resource: Resource, mode: LockMode, place: Place) {
         self.waits(thread, resource, mode, place, None);
         self.cut += u64::from(self.thread(thread).held.len() >= HELD);
+    }
+
+    /// `thread` has taken a lock word, and would have waited for it. That matters only while it holds another lock. Words leave half of
+    /// all room to other resources.
+    pub fn took_word(&mut self, thread: ThreadId, word: Resource, place: Place) {
+        let has_room = self.dependencies.len() < DEPENDENCIES / 2;
+        let record = self.thread(thread);
+        if has_room && !record.held.is_empty() {
+            // No signal is owed during this wait.
+            let (recent, unsignalled) = (core::mem::take(&mut record.recent), record.unsignalled);
+            self.waits(thread, word, LockMode::Write, place, None);
+            let record = self.thread(thread);
+            (record.recent, record.unsignalled) = (recent, unsignalled);
+        }
+        if self.thread(thread).held.len() < HELD / 2 {
+            self.took(thread, word, LockMode::Write, place);
+        }
     }
 
     /// `thread` has taken a lock.

@@ -19,6 +19,7 @@ pub mod hazards;
 pub mod hot_atomics;
 pub mod journal;
 pub mod kernel_edges;
+pub mod library_locks;
 pub mod library_order;
 pub mod lock_order;
 pub mod machine_access;

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
-use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
+use deadheat_model::{LockMode, ObjectId, ObjectKind, Operation, ThreadId};
 use deadheat_wire::plan::Spot;
 
 /// No deadline.
@@ -118,6 +118,10 @@ pub struct Thread {
     pub computes: Cell<bool>,
     /// How long it has polled in prebuilt libraries since it last gave way there.
     pub polls: Cell<u32>,
+    /// Its latest call of such a library.
+    pub library_call: Cell<Frame>,
+    /// The [locks of such libraries](crate::detect::library_locks) that it holds, and in a directed run where it took them.
+    pub library_locks: Held<Vec<(ObjectId, Option<Spot>)>>,
     /// Clock reads, or failed tries, in a row.
     pub idle_calls: Cell<u32>,
     /// Sleeps in a row that were shorter than the kernel's timer slack.
@@ -215,6 +219,8 @@ impl Thread {
             spent: Cell::new(0),
             computes: Cell::new(false),
             polls: Cell::new(0),
+            library_call: Cell::default(),
+            library_locks: Held::new(Vec::new()),
             idle_calls: Cell::new(0),
             short_sleeps: Cell::new(0),
             frame: Cell::new(Frame::default()),

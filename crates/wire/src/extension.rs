@@ -46,6 +46,8 @@ pub struct Third {
     pub postpones_at: Option<u64>,
     /// In a run that lasts longer than this, work is a stall even under a [`StallLimit`] without fast steps.
     pub overdue_ns: Option<u64>,
+    /// A run that is directed at a cycle ends about this many scheduling points after threads have come to all its places; 0 if it does not.
+    pub steps_at_cycle: u64,
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

@@ -51,7 +51,8 @@ impl Stuck {
 }
 
 fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
-    let is_slow_path = |frame: &Frame| Known::LockSlowPath.is_in(&frame.function) || Known::LibraryLock.starts(&frame.function);
+    let is_slow_path =
+        |frame: &Frame| Known::LockSlowPath.is_in(&frame.function) || Known::LibraryLock.starts(&frame.function);
     described.stack(&thread.stack, false).iter().any(is_slow_path)
 }
 

@@ -13,11 +13,18 @@ use crate::verdict::limits::BAD_RUNS;
 use deadheat_wire::plan::{CyclePlace, Mode, Plan, Policy, Targets};
 use deadheat_wire::record::Deadlock;
 
+/// A library's lock that is only tried looks like one that is waited for, so a long test can have many cycles with such locks. Their first
+/// few tries end this many steps after threads have come to all places.
+const BOUNDED_TRIES: u32 = 4;
+const STEPS_AT_CYCLE: u64 = 1 << 15;
+
 /// A predicted cycle and what its runs have shown.
 #[derive(Clone, Debug, Default)]
 pub struct CycleCase {
     /// Its places, each waiting for what the next one holds.
     pub places: Vec<CyclePlace>,
+    /// Whether it has a lock of a prebuilt library.
+    pub has_library_lock: bool,
     /// Tries so far.
     pub tries: u32,
     /// Tries that ended in it.
@@ -60,10 +67,9 @@ pub fn is_at(places: &[CyclePlace], deadlock: &Deadlock) -> bool {
         let mut stacks = deadlock.threads.iter().map(|w| &w.stack);
         stacks.any(|stack| {
             let at = |n: usize| stack.get(n).copied().unwrap_or_default();
-            place
-                .wants
-                .iter()
-                .any(|s| s.call == at(0) && (s.caller == 0 || s.caller == at(1)))
+            // The frames of a prebuilt library may come before the call.
+            let is_call = |n| place.wants.iter().any(|s| s.call == at(n) && (s.caller == 0 || s.caller == at(n + 1)));
+            (0..stack.len()).any(is_call)
         })
     };
     !places.is_empty() && places.iter().all(waits)
@@ -80,7 +86,10 @@ impl Judge<'_> {
     }
 
     fn attempt_cycle(&self, case: &mut CycleCase) -> Result<(), RunError> {
-        let plan = self.rules.cycle_plan(&case.places, case.tries);
+        let mut plan = self.rules.cycle_plan(&case.places, case.tries);
+        if case.has_library_lock && case.tries < BOUNDED_TRIES {
+            plan.extension.third.steps_at_cycle = STEPS_AT_CYCLE;
+        }
         let run = self.executor.try_run(&plan)?;
         case.tries += 1;
         let Some(run) = run else {

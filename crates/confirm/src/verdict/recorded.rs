@@ -80,7 +80,12 @@ impl Judge<'_> {
     ///
     /// A run that ends early may leave some for a later call. If it has made two thirds of the steps of a `whole` run, one more run
     /// that shows all costs less than a repetition of each.
-    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling, whole: Option<u64>) -> Result<(), RunError> {
+    pub fn prove_recorded(
+        &self,
+        cases: &mut [&mut Case],
+        schedule: &Scheduling,
+        whole: Option<u64>,
+    ) -> Result<(), RunError> {
         let mut plan = self.scheduled(schedule, joined(cases));
         let Some(mut run) = self.executor.try_run(&plan)? else {
             return Ok(());

@@ -10,6 +10,7 @@ unsigned long cycles(void);
 long mix(int, long, double);
 
 int mode, first, second, data, slot;
+pthread_mutex_t posix = PTHREAD_MUTEX_INITIALIZER;
 
 static void nest(void (*lock)(int *), void (*unlock)(int *), int is_reversed) {
     int *outer = is_reversed ? &second : &first, *inner = is_reversed ? &first : &second;
@@ -25,6 +26,12 @@ static void work(int is_main) {
         mutex_lock(is_main ? &first : &second);
         mutex_lock(is_main ? &second : &first);
         mutex_unlock(&first), mutex_unlock(&second);
+        break;
+    case 'B':
+        if (is_main) mutex_lock(&first);
+        pthread_mutex_lock(&posix);
+        if (!is_main) mutex_lock(&first);
+        pthread_mutex_unlock(&posix), mutex_unlock(&first);
         break;
     case 'R':
         mutex_lock(&first), data++, mutex_unlock(&first);

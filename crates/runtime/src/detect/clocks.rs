@@ -121,6 +121,13 @@ pub fn held(t: ThreadId) -> Vec<record::Held> {
         .collect()
 }
 
+/// Whether a thread holds the word at this address as a lock.
+pub fn holds_word(t: ThreadId, address: u64) -> bool {
+    let Some(clocks) = &mut clocks() else { return false };
+    let mut locks = clocks.held(t).iter().filter_map(|held| clocks.lock_object(held.lock));
+    locks.any(|(kind, object)| kind == deadheat_model::ObjectKind::LockWord && object.address == address)
+}
+
 /// The locks of a lockset.
 pub fn locks(lockset: Lockset) -> Vec<HeldLock> {
     let Some(clocks) = &mut clocks() else {

@@ -10,17 +10,18 @@
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
-use crate::base::{images, objects};
+use crate::base::{images, objects, settings};
+use crate::detect::clocks;
 use crate::memory::{stacks, unwind};
 use crate::sched::stuck;
-use crate::thread::Thread;
+use crate::thread::{Thread, table};
 use crate::thread::wait::{Wait, word};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_detect::{Hold, LockOrder, Resource, cycles};
-use deadheat_model::{CyclePart, LockMode, ObjectKind, Operation, ThreadId, Wanted};
+use deadheat_model::{CyclePart, LockMode, ObjectId, ObjectKind, Operation, ThreadId, Wanted};
 use deadheat_wire::plan::{CyclePlace, Spot};
 use deadheat_wire::record::{self, CycleLink, Notice, Record};
 use hashbrown::HashMap;
@@ -39,6 +40,8 @@ struct State {
     numbers: Held<HashMap<u32, u32, FixedState>>,
     /// The cycle that the run is directed at.
     cycle: Cell<&'static [CyclePlace]>,
+    /// A bit for each of its places that a thread has come to.
+    reached: Cell<u32>,
     /// Where the executable lies.
     executable: Held<Range<u64>>,
 }
@@ -49,6 +52,7 @@ static STATE: Shared<State> = Shared(State {
     places: Held::new(Vec::new()),
     numbers: Held::new(HashMap::with_hasher(FixedState)),
     cycle: Cell::new(&[]),
+    reached: Cell::new(0),
     executable: Held::new(0..0),
 });
 
@@ -182,6 +186,23 @@ pub fn gave(thread: ThreadId, kind: ObjectKind, address: u64) {
     }
 }
 
+/// A thread took a lock of a prebuilt library.
+pub fn took_word(t: &Thread, address: u64) {
+    if notes() {
+        let place = place(&STATE, t);
+        if let Some(order) = &mut *STATE.order.borrow_mut() {
+            order.took_word(t.id, resource(ObjectKind::LockWord, address), place);
+        }
+    }
+}
+
+/// A thread no longer holds this word, whose memory may be another object's by now.
+pub fn gave_word(thread: ThreadId, object: ObjectId) {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
+        order.gave(thread, Resource { kind: ObjectKind::LockWord, object });
+    }
+}
+
 /// A thread signals or posts.
 pub fn signals(t: &Thread, kind: ObjectKind, address: u64) {
     let state = &*STATE;
@@ -272,13 +293,20 @@ pub fn coming(t: &Thread, wait: Wait, usual: Operation) -> Operation {
     let own = spot(t);
     let mut parts = 0;
     for (n, place) in cycle.iter().enumerate() {
-        let holds = || place.holds.is_empty() || t.locks.borrow().iter().any(|l| place.holds.contains(&l.3));
+        let holds_word = || t.library_locks.borrow().iter().filter_map(|l| l.1).any(|spot| place.holds.contains(&spot));
+        let holds = || place.holds.is_empty() || t.locks.borrow().iter().any(|l| place.holds.contains(&l.3)) || holds_word();
         if place.wants.contains(&own) && holds() {
             parts |= 1 << n;
         }
     }
     if parts == 0 {
         return usual;
+    }
+    STATE.reached.update(|reached| reached | parts);
+    if STATE.reached.get().count_ones() as usize == cycle.len()
+        && let Some(steps @ 1..) = settings::plan().map(|plan| plan.extension.third.steps_at_cycle)
+    {
+        crate::sched::state::scheduler().end_within(steps);
     }
     let (kind, object) = match wait {
         Wait::Join(thread) => (ObjectKind::Thread, Resource::end_of(thread).object),
@@ -296,7 +324,7 @@ pub fn coming(t: &Thread, wait: Wait, usual: Operation) -> Operation {
 pub fn refreshed(t: &Thread, part: CyclePart) -> Operation {
     let address = part.object.address;
     let wait = match part.kind {
-        ObjectKind::Mutex | ObjectKind::SpinLock | ObjectKind::PythonLock => Wait::Lock(part.kind, address),
+        ObjectKind::Mutex | ObjectKind::SpinLock | ObjectKind::PythonLock | ObjectKind::LockWord => Wait::Lock(part.kind, address),
         ObjectKind::RwLock => Wait::WriteLock(address),
         ObjectKind::Semaphore => Wait::Semaphore(address),
         ObjectKind::Thread => Wait::Join(ThreadId(address as u32)),
@@ -314,6 +342,10 @@ fn wanted(t: &Thread, wait: Wait) -> Wanted {
         Wait::Semaphore(a) if unsafe { word(a) }.load(Relaxed) > 0 => Wanted::Free,
         Wait::Semaphore(_) => Wanted::Owed,
         Wait::Join(thread) => Wanted::Held(thread),
+        Wait::Lock(ObjectKind::LockWord, word) => {
+            let holder = table::threads().find(|other| other.id != t.id && clocks::holds_word(other.id, word));
+            holder.map_or(Wanted::Free, |holder| Wanted::Held(holder.id))
+        }
         wait => stuck::holder_but(wait, t.id).map_or(Wanted::Free, Wanted::Held),
     }
 }

@@ -7,7 +7,7 @@
 use crate::base::frames::Frame;
 use crate::base::images::Image;
 use crate::base::{objects, python, work};
-use crate::detect::{atomics, clocks, library_order, unseen};
+use crate::detect::{atomics, clocks, library_locks, library_order, unseen};
 use crate::direct::thread_states::{self, value};
 use crate::os::clock;
 use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
@@ -100,6 +100,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
         HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
             t.frame.set(frame);
             update(t, &hook, address, saved.registers[RAX]);
+            library_locks::changed(t, address);
             library_order::passes(t.id, hook.pc);
         }
         HookKind::LastStore => unlock(t, address, hook.size),
@@ -145,6 +146,7 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
         stack: callee.stack + size_of::<u64>() as u64,
         ..callee
     });
+    t.library_call.set(t.frame.get());
     let library = || prebuilt::with_library(callee.pc, |library| library.code.start);
     let object = Some(argument)
         .filter(|argument| POINTERS.contains(argument))
@@ -162,12 +164,14 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
 /// A locked instruction follows. If it is a compare-exchange, it expects the low bytes of `expected`.
 fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
     let size = u64::from(hook.size);
+    let usual = || Operation::Acquire(ObjectKind::Atomic, objects::object(address));
     match thread_states::operation(t.id, SiteKind::AtomicUpdate, address, value(address, size)) {
         Some(spin) => {
             crate::sched::stall::note_spin(t);
             token::yield_spin(spin.address);
         }
-        None => token::point(Operation::Acquire(ObjectKind::Atomic, objects::object(address))),
+        None if hook.kind == HookKind::Arithmetic => token::point(usual()),
+        None => token::point(library_locks::coming(t, address, usual())),
     }
     let (before, order) = (value(address, size), MemoryOrder::SequentiallyConsistent);
     let kind = match hook.kind {
@@ -208,9 +212,7 @@ fn unlock(t: &Thread, address: u64, size: u8) {
         thread_states::state(t.id).spin.progress();
         progress();
     }
-    let is_it =
-        |held: &deadheat_wire::record::Held| held.kind == ObjectKind::LockWord && held.object.address == address;
-    if clocks::held(t.id).iter().any(is_it) {
+    if clocks::holds_word(t.id, address) {
         let (kind, order, before) = (
             AtomicKind::Store,
             MemoryOrder::Release,
@@ -226,6 +228,7 @@ fn unlock(t: &Thread, address: u64, size: u8) {
                 before,
             },
         );
+        library_locks::changed(t, address);
     }
 }
 

@@ -251,8 +251,13 @@ impl<'a> Hunter<'a> {
             if has_races {
                 let directs = self.subject.options.is_enough(Verdict::Real) || self.scope != Scope::Whole;
                 let (scope, first) = &self.first;
-                let whole_steps = (*scope == Scope::Whole && first.end != RunEnd::Stopped).then_some(first.counts.steps);
-                let end = if self.is_costly() { ProofEnd::Early { whole_steps } } else { ProofEnd::Whole };
+                let whole_steps =
+                    (*scope == Scope::Whole && first.end != RunEnd::Stopped).then_some(first.counts.steps);
+                let end = if self.is_costly() {
+                    ProofEnd::Early { whole_steps }
+                } else {
+                    ProofEnd::Whole
+                };
                 let Findings { phase, races, .. } = &mut self.findings;
                 races.prove_new(&self.subject, phase, self.scope, directs, end);
             } else {

@@ -100,6 +100,7 @@ impl Subject<'_> {
     /// The case of a cycle, going on from what the store knows of it.
     pub(super) fn cycle_case(&self, cycle: &WaitingCycle) -> CycleCase {
         let mut case = CycleCase::new(cycle.places.clone());
+        case.has_library_lock = cycle.links.iter().any(|link| link.wants.kind == deadheat_model::ObjectKind::LockWord);
         let known = self
             .store
             .tried(&cycle.fingerprint, self.input.program, self.input.hash());

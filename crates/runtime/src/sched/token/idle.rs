@@ -125,6 +125,12 @@ impl Scheduler {
         counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
     }
 
+    /// The run ends after about this many further scheduling points at the latest.
+    pub fn end_within(&self, steps: u64) {
+        self.last_step.update(|last| last.min(self.step.get().saturating_add(steps)));
+        self.plan_next_look();
+    }
+
     /// The program creates its first thread.
     pub fn bound_from_here(&self) {
         let of_ending = match self.ending.get() {

@@ -1,0 +1,61 @@
+//! The locks of [prebuilt](crate::prebuilt) libraries, as parts of [cycles of waiting](lock_order).
+//!
+//! Such a lock is a word that the detector has seen a locked instruction take. It counts only if the function that the program has called
+//! takes it at once, so the library's private locks stay out. Its place is that call. A function that only tries a lock looks the same.
+
+use crate::base::frames::Frame;
+use crate::base::objects;
+use crate::detect::{clocks, lock_order};
+use crate::thread::Thread;
+use crate::thread::wait::Wait;
+use deadheat_model::{ObjectKind, Operation};
+
+/// The bytes of stack that a function may have used when it takes its lock.
+const DEPTH: u64 = 256;
+
+/// Runs `work` as if the thread stood at its call of the library, if the instruction at its frame belongs to that call.
+fn at_call<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
+    let (inside, call): (Frame, Frame) = (t.frame.get(), t.library_call.get());
+    let is_near = (1..=DEPTH).contains(&call.stack.wrapping_sub(inside.stack));
+    // SAFETY: the slot lies in the frames of the running thread.
+    if !is_near || unsafe { *(call.stack as *const u64).sub(1) } != call.pc {
+        return None;
+    }
+    t.frame.set(call);
+    let result = work();
+    t.frame.set(inside);
+    Some(result)
+}
+
+/// What a thread does that is about to change this word: `usual`, or its part in the cycle that the run is directed at.
+#[inline]
+pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
+    if !lock_order::directed() || clocks::holds_word(t.id, address) {
+        return usual;
+    }
+    at_call(t, || lock_order::coming(t, Wait::Lock(ObjectKind::LockWord, address), usual)).unwrap_or(usual)
+}
+
+/// The thread may have taken or released this word.
+#[inline]
+pub fn changed(t: &Thread, address: u64) {
+    if !lock_order::notes() && !lock_order::directed() {
+        return;
+    }
+    // The detector also gives up words that have turned out to be no locks.
+    t.library_locks.borrow_mut().retain(|(word, _)| {
+        let is_held = clocks::holds_word(t.id, word.address);
+        if !is_held {
+            lock_order::gave_word(t.id, *word);
+        }
+        is_held
+    });
+    let is_known = t.library_locks.borrow().iter().any(|(word, _)| word.address == address);
+    if !is_known && clocks::holds_word(t.id, address) {
+        at_call(t, || {
+            lock_order::took_word(t, address);
+            let spot = lock_order::directed().then(|| lock_order::spot(t));
+            t.library_locks.borrow_mut().push((objects::object(address), spot));
+        });
+    }
+}
