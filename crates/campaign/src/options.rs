@@ -305,7 +305,7 @@ pub enum HuntError {
     #[error("{0}")]
     Label(String),
     /// Interrupted before anything was found.
-    #[error("interrupted before anything was found")]
+    #[error("interrupted before this command had a result; `deadheat report` shows what was stored")]
     Interrupted,
 }
 

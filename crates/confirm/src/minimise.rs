@@ -14,6 +14,7 @@
 mod attempts;
 mod stall;
 mod story;
+mod waiters;
 mod window;
 
 pub use crate::outcome::shown::{Story, Swap};
@@ -136,6 +137,8 @@ pub struct Minimiser<'a> {
     pub runs: u32,
     /// Says when to stop.
     pub stop: &'a (dyn Fn() -> bool + Sync),
+    /// Whether the run that is minimised passes, so that a run that is stuck can be its contrast.
+    pub averts: bool,
     /// What harms.
     pub harm: &'a (dyn Fn(&Outcome) -> Option<Harm> + Sync),
 }
@@ -345,6 +348,7 @@ impl Minimiser<'_> {
             Showing::MeetsAndEnds(pair, _) => (pair, true),
             _ => {
                 self.leave_out(attempts, kept, &again, &mut minimal)?;
+                minimal.story.ready = self.ready_threads(&minimal.plan, &minimal.run)?;
                 return Ok(Some(minimal));
             }
         };
@@ -360,7 +364,7 @@ impl Minimiser<'_> {
     fn clean(&self, run: &Run) -> Option<Outcome> {
         let outcome = Outcome::of(run);
         let calm = !outcome.inconclusive() && (self.harm)(&outcome).is_none();
-        (calm && !matches!(outcome, Outcome::Deadlock | Outcome::Hang)).then_some(outcome)
+        (calm && (self.averts || !matches!(outcome, Outcome::Deadlock | Outcome::Hang))).then_some(outcome)
     }
 
     /// The meeting of the pair resolved the other way.

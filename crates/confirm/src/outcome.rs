@@ -182,6 +182,11 @@ impl Outcome {
         }
     }
 
+    /// Whether it is a signal with which a logging library ends the program after a fatal message.
+    pub fn is_trap(&self) -> bool {
+        matches!(self, Outcome::Signal { signal: libc::SIGTRAP | libc::SIGILL, .. })
+    }
+
     /// Whether the two are the same kind of end (details such as addresses apart).
     pub fn alike(&self, other: &Outcome) -> bool {
         match (self, other) {

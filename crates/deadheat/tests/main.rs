@@ -1,5 +1,6 @@
 //! The integration tests of the tool as users run it.
 
+mod advice;
 mod causes;
 mod compatibility;
 mod containers;

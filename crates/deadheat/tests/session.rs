@@ -104,10 +104,13 @@ fn an_input_that_could_not_be_hunted_makes_the_whole_incomplete() {
     let (status, out, _) = run(&place, &format!("hunt --require-complete {options} -- ./modes"));
     let line = last_line(&out);
     assert!(
-        status == 3 && line.starts_with("incomplete: 1 of 2 inputs hunted"),
+        status == 3 && line.starts_with("incomplete: deadheat found no bug, but did not finish its search. To go on, "),
         "{out}"
     );
-    assert!(line.contains("Left: 1 input not hunted. To go on: "), "{out}");
+    assert!(
+        out.contains("\nsearched: 1 of 2 inputs hunted") && out.contains("\nleft: 1 input not hunted; "),
+        "{out}"
+    );
 }
 
 #[test]

@@ -16,6 +16,9 @@ impl Aliases {
         for access in &mut finding.accesses {
             self.locks(&mut access.locks);
         }
+        if let Some(remedy) = &mut finding.lock_remedy {
+            self.locks(std::slice::from_mut(&mut remedy.lock));
+        }
         for waiting in &mut finding.threads {
             match &mut waiting.wants {
                 Wanted::Object { kind, name, .. } => self.replace_in(kind, name),

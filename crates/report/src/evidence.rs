@@ -101,6 +101,13 @@ impl Finding {
     /// The blocked threads, and those that wait for their locks. Threads that only join one are not part of a deadlock.
     pub(crate) fn involved_threads(&self) -> Vec<&Waiting> {
         let mut threads = self.blocked_threads();
+        let is_ready = |waiting: &&Waiting| {
+            self.ready_threads()
+                .is_some_and(|ready| ready.contains(&waiting.thread.number))
+        };
+        if threads.iter().any(is_ready) {
+            threads.retain(|waiting| is_ready(waiting) || waiting.holder.is_some());
+        }
         let is_behind = |waiting: &&Waiting| {
             let mut blocked = threads.iter().map(|thread| Some(thread.thread.number));
             !threads.contains(waiting) && !words::is_join(waiting) && blocked.any(|thread| thread == waiting.holder)
@@ -109,12 +116,20 @@ impl Finding {
         threads
     }
 
+    /// The threads that have missed a wake-up, if runs have told them from those that have a reason to wait.
+    pub(crate) fn ready_threads(&self) -> Option<&[u32]> {
+        self.story.as_ref()?.ready.as_deref()
+    }
+
     /// The wait of a lost wake-up that began first, and a signal on its object that did not end it.
     pub(crate) fn missed_signal(&self) -> Option<(&Event, &Event)> {
         let events = self.events();
         let last_wait = |waiting: &&Waiting| {
             let index = events.iter().rposition(|event| event.thread == waiting.thread.number)?;
-            (events[index].effect == Some(Effect::Waits) && !words::is_join(waiting)).then_some(index)
+            let is_ready = self
+                .ready_threads()
+                .is_none_or(|ready| ready.contains(&waiting.thread.number));
+            (events[index].effect == Some(Effect::Waits) && !words::is_join(waiting) && is_ready).then_some(index)
         };
         let index = self.blocked_threads().iter().filter_map(last_wait).min()?;
         let object = events[index].object.as_ref()?;

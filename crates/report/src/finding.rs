@@ -121,6 +121,9 @@ pub struct Finding {
     /// For a race whose second access waits for the first: what has told the second thread to go on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<Channel>,
+    /// For a race: the change of locking that has removed it in further runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lock_remedy: Option<LockRemedy>,
     /// Hash of kind and sites: the finding's name across builds and stores.
     pub fingerprint: String,
     /// The same in all entries of one bug, and different between bugs. It survives added lines, another checkout path and a
@@ -172,6 +175,18 @@ pub struct HandOff {
     pub acquire: Vec<Frame>,
     /// Whether the other order was tried and the accesses stayed ordered.
     pub tested: bool,
+}
+
+/// A lock that one access of a race has to hold.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct LockRemedy {
+    /// The number of that access's thread.
+    pub thread: u32,
+    /// The lock.
+    pub lock: Lock,
+    /// The stack of the unlock that comes too early; empty if the thread has to take the lock.
+    pub unlock: Vec<Frame>,
 }
 
 /// A write and a read that pass data from one thread to another without ordering them.
@@ -244,6 +259,9 @@ pub struct Object {
     /// The variable as the source names it, if `name` leads into the private members of a library's type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<SourceName>,
+    /// The type and the field that lie at `offset` in a heap block, if debug information tells them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<SourceName>,
     /// The type, if it is a Python object. `name` is then the field of its C structure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub python_type: Option<String>,
@@ -359,6 +377,7 @@ impl Finding {
             scenario: None,
             hand_off: None,
             channel: None,
+            lock_remedy: None,
             cause: String::new(),
             origin: None,
             fingerprint,

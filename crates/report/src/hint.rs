@@ -1,7 +1,7 @@
 //! What to try, where a finding's evidence points at it.
 //!
-//! A failure gets advice only if a run passed in which the change was enforced. No schedule can enforce the remedy of a lock cycle,
-//! a misuse or an unprotected access, so these are given for the bug itself, and are not marked as tested.
+//! Advice was enforced in runs that passed, or it follows from the finding, as for a lock cycle or a misuse. What is known of only one
+//! schedule is an observation, since the program may fail in another one too.
 
 mod race;
 
@@ -14,28 +14,60 @@ use deadheat_model::{Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// One piece of advice.
+/// One piece of advice, or an observation.
 pub struct Hint {
     text: String,
-    /// Whether a run passed in which the change was enforced.
-    is_tested: bool,
+    basis: Basis,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Basis {
+    /// Runs passed in which the change was enforced.
+    Tested,
+    /// It follows from the finding.
+    Implied,
+    /// It is no advice.
+    Observed,
+}
+
+impl Hint {
+    /// The word before it.
+    pub fn label(&self) -> &'static str {
+        if self.basis == Basis::Observed {
+            "cause:"
+        } else {
+            "help:"
+        }
+    }
+
+    fn new(text: String, is_tested: bool) -> Hint {
+        let basis = if is_tested { Basis::Tested } else { Basis::Implied };
+        Hint { text, basis }
+    }
 }
 
 impl fmt::Display for Hint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.text, if self.is_tested { " (tested)" } else { "" })
+        write!(
+            f,
+            "{}{}",
+            self.text,
+            if self.basis == Basis::Tested { " (tested)" } else { "" }
+        )
     }
 }
 
 fn tested(text: String) -> Hint {
-    Hint { text, is_tested: true }
+    Hint::new(text, true)
 }
 
 fn untested(text: impl Into<String>) -> Hint {
-    Hint {
-        text: text.into(),
-        is_tested: false,
-    }
+    Hint::new(text.into(), false)
+}
+
+fn observed(text: String) -> Hint {
+    let basis = Basis::Observed;
+    Hint { text, basis }
 }
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
@@ -59,7 +91,8 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
         ))];
     }
     if let Some(weak) = &finding.weak_memory {
-        return weak.remedies().into_iter().map(untested).collect();
+        let changes = weak.changes().into_iter().map(|text| Hint::new(text, weak.tested));
+        return changes.chain(weak.remedies().into_iter().map(untested)).collect();
     }
     if let Some(window) = finding.window_in_dependency() {
         let (function, before, after) = (
@@ -67,19 +100,24 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
             reading::place(window.before),
             reading::place(window.after),
         );
-        return vec![tested(format!(
+        return vec![observed(format!(
             "another thread runs inside {function}, between {before} and {after}; if the call is meant to be atomic, the bug is in that library"
         ))];
     }
     if let Some(events) = finding.window_events() {
         let (thread, other) = (who(events[0].thread), who(events[1].thread));
         let [opens, observes, late] = events.map(|event| event.at.as_ref().map(Frame::place).unwrap_or_default());
-        return vec![tested(format!(
+        return vec![observed(format!(
             "{other} continues at {observes} as soon as {thread} has passed {opens}, but it needs {thread} to have passed {late}"
         ))];
     }
+    let locking = match &finding.accesses[..] {
+        [first, second] if finding.verdict > Verdict::Suspected => race::locking(finding, first, second, others),
+        _ => None,
+    };
     let hint = match (finding.kind, &finding.accesses[..], &finding.misuse) {
         _ if finding.verdict == Verdict::Suspected => None,
+        _ if locking.as_ref().is_some_and(|hint| hint.basis != Basis::Observed) => None,
         (_, _, Some(misuse)) => misused(misuse.kind).map(untested),
         (FindingKind::DataRace, [first, second], _) => Some(race::hint(finding, first, second, others)),
         (FindingKind::Deadlock, ..) => deadlock(finding).map(untested).or_else(|| order(finding)),
@@ -93,7 +131,7 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
     let is_apart = finding.evidence == Some(Evidence::Unordered) && finding.accesses.iter().all(|a| a.locks.is_empty());
     let flag = is_apart
         .then(|| untested("if one thread waits for an atomic flag, store that with release and load it with acquire"));
-    hint.into_iter().chain(flag).collect()
+    locking.into_iter().chain(hint).chain(flag).collect()
 }
 
 fn deadlock(finding: &Finding) -> Option<String> {
@@ -189,28 +227,27 @@ fn freed(finding: &Finding) -> Option<Hint> {
         HarmKind::DoubleFree => untested(format!(
             "give the block one owner: clear the shared pointer before {freed} frees it"
         )),
-        _ => Hint {
-            text: format!(
-                "{used} uses the block after {freed} freed it; free it only when no thread can reach it any more"
-            ),
-            is_tested: finding.decisive_events().is_some(),
-        },
+        _ => untested(format!(
+            "{used} uses the block after {freed} freed it; free it only when no thread can reach it any more"
+        )),
     })
 }
 
 fn missed_signal(finding: &Finding) -> Option<Hint> {
     let (wait, signal) = finding.missed_signal()?;
     let (at, from) = (wait.at.as_ref()?.place(), signal.at.as_ref()?.place());
+    let is_ready = finding.ready_threads().is_some();
     Some(match signal.number < wait.number {
-        true => Hint {
-            text: format!(
-                "the signal at {from} comes before the wait at {at}; wait in a loop that tests a condition, and change and \
-                 test it under the wait's mutex"
-            ),
-            is_tested: finding.passes_with_swapped(signal, wait),
-        },
-        false => untested(format!(
+        true if is_ready => tested(format!(
+            "the signal at {from} comes before the wait at {at}; wait in a loop that tests a condition, and change and test it under the \
+             wait's mutex"
+        )),
+        true => observed(format!("the signal at {from} comes before the wait at {at}")),
+        false if is_ready => tested(format!(
             "the signal at {from} wakes one waiter, and not the one at {at}; wake all (broadcast, notify_all)"
+        )),
+        false => observed(format!(
+            "the signal at {from} wakes one waiter, and not the one at {at}"
         )),
     })
 }
@@ -225,9 +262,7 @@ fn order(finding: &Finding) -> Option<Hint> {
         .filter(|[early, late]| early.at != late.at && finding.passes_with_swapped(early, late));
     let [early, late] = events?.map(step);
     let (early, late) = (early?, late?);
-    Some(tested(format!(
-        "the program fails if {early} comes before {late}; enforce the other order, or make it correct in both"
-    )))
+    Some(observed(format!("this run fails because {early} comes before {late}")))
 }
 
 fn misused(kind: MisuseKind) -> Option<&'static str> {

@@ -208,6 +208,7 @@ mod tests {
             preemptions: 1,
             stalled_ms: 0,
             threads: Vec::new(),
+            ready: None,
             tasks: Vec::new(),
             events: vec![
                 event(3, 1, "takes mutex `a`"),
@@ -244,6 +245,7 @@ mod tests {
             preemptions: 0,
             stalled_ms: 0,
             threads: Vec::new(),
+            ready: None,
             tasks: Vec::new(),
             events: events.collect(),
             left_out: 0,

@@ -4,6 +4,7 @@
 //! shown by its module and offset). Files are read when first asked for; every answer is kept.
 
 mod dwarf;
+mod fields;
 mod imports;
 mod library_types;
 mod python;
@@ -38,6 +39,7 @@ struct Module {
 pub struct Symboliser {
     modules: Vec<Module>,
     frames: HashMap<(u64, bool), Vec<Frame>>,
+    sources: crate::source::Sources,
 }
 
 /// Registers by which a function's variables are found.
@@ -83,6 +85,7 @@ impl Symboliser {
         Symboliser {
             modules: modules.into_iter().map(module).collect(),
             frames: HashMap::new(),
+            sources: Default::default(),
         }
     }
 
@@ -150,6 +153,22 @@ impl Symboliser {
         }
         let (_, field) = fields.pop()?;
         fields.iter().all(|(_, other)| *other == field).then_some(field)
+    }
+
+    /// The field at an offset in a heap block of this size. The functions with these `code` addresses use the block, and the `accesses`
+    /// touch the field.
+    pub fn heap_field(&mut self, code: &[u64], accesses: &[Vec<Frame>], size: u64, offset: u64) -> Option<SourceName> {
+        const CALLERS: usize = 3;
+        let mut candidates = Vec::new();
+        for address in code {
+            if let Some(module) = self.modules.iter_mut().find(|m| m.extent.contains(&address.wrapping_sub(m.bias))) {
+                let pc = address.wrapping_sub(module.bias);
+                candidates.extend(module.variables().heap_fields(pc, size, offset));
+            }
+        }
+        let frames = accesses.iter().flat_map(|stack| crate::frame::user_frames(stack).into_iter().take(CALLERS));
+        let line = |frame: &Frame| self.sources.lines(&frame.directory, &frame.file)?.get(frame.line as usize - 1).cloned();
+        fields::chosen(candidates, &Vec::from_iter(frames.filter_map(line)))
     }
 
     /// The thread-local variable at an offset from the thread pointer; only of the executable.

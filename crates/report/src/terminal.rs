@@ -7,6 +7,7 @@ mod closing;
 mod details;
 mod excerpt;
 mod frames;
+mod last_line;
 mod scenario;
 mod style;
 mod summary;
@@ -52,7 +53,8 @@ pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> Str
     if !options.verbose {
         entries.iter_mut().for_each(|entry| aliases.apply(entry));
     }
-    let marked = entries[0].misordered_events().into_iter().flatten();
+    let signal = entries[0].missed_signal().map(|(_, signal)| signal);
+    let marked = entries[0].misordered_events().into_iter().flatten().chain(signal);
     let marked: Vec<u32> = marked.map(|event| event.number).collect();
     let mut out = String::new();
     let _ = write_finding(&mut out, &entries[0], options.verbose, sources);

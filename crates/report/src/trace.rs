@@ -24,6 +24,9 @@ pub struct Story {
     /// The threads of those two events.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub threads: Vec<Thread>,
+    /// In a run that is stuck, the threads that went on when they were woken spuriously. The others have a reason to wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready: Option<Vec<u32>>,
     /// The tasks that the events name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TracedTask>,

@@ -48,21 +48,25 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
             advice.push(step);
         }
     }
-    // A scan and a stored report can be incomplete too, and have no figures of a search.
+    let coverage = match has_coverage(stats) {
+        true => format!(": {}", coverage(stats, verbose)),
+        false => String::new(),
+    };
+    let (left, advice) = (left(&stats.remaining), advice.join("; "));
+    Some(format!(
+        "incomplete{coverage}. Left: {left}. To go on: {advice}.{disabled}"
+    ))
+}
+
+/// A scan and a stored report can be incomplete too, and have no figures of a search.
+pub(crate) fn has_coverage(stats: &Stats) -> bool {
     let is_missing = |left: &Remaining| {
         matches!(
             left,
             Remaining::MissingShards { .. } | Remaining::FilesNotScanned | Remaining::UnfinishedTests { .. }
         )
     };
-    let coverage = match stats.schedules == 0 && stats.remaining.iter().all(is_missing) {
-        true => String::new(),
-        false => format!(": {}", coverage(stats, verbose)),
-    };
-    let (left, advice) = (left(&stats.remaining), advice.join("; "));
-    Some(format!(
-        "incomplete{coverage}. Left: {left}. To go on: {advice}.{disabled}"
-    ))
+    stats.schedules > 0 || stats.complete.get() || !stats.remaining.iter().all(is_missing)
 }
 
 /// The verdict without coverage and advice, for one row of a list of programs or tests.
@@ -86,7 +90,7 @@ pub fn of_several(complete: usize, all: usize, unit: &str) -> String {
     )
 }
 
-fn coverage(stats: &Stats, verbose: bool) -> String {
+pub(crate) fn coverage(stats: &Stats, verbose: bool) -> String {
     let search = &stats.search;
     let mut parts = Vec::from_iter(stats.scenarios.map(|scenarios| scenarios.words()));
     // Without other tests, the further figures would only be those of the runs that describe the generated ones.
@@ -225,7 +229,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
+pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
     match reason {
         Remaining::DetectionLimit => "use a smaller input (--verbose names the limit)",

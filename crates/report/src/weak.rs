@@ -17,6 +17,9 @@ pub struct WeakMemory {
     pub on_x86: bool,
     /// The smallest change of orderings that was found to forbid this execution; empty if none was.
     pub strengthening: Vec<Change>,
+    /// Whether a further search under that change did not show the finding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tested: bool,
 }
 
 /// A load that does not read the newest store, a store that takes effect before an earlier one, or a weak compare-exchange that fails although the values are equal.
@@ -76,7 +79,7 @@ pub enum Action {
 }
 
 /// A memory ordering.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs)]
@@ -149,7 +152,12 @@ impl WeakMemory {
     /// The explanation, line by line.
     pub fn why(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for read in &self.stale_reads {
+        // A loop makes the same stale read in each round.
+        let is_first = |(index, read): &(usize, &StaleRead)| {
+            let is_same = |other: &StaleRead| other.load.thread == read.load.thread && other.load.is_at(&read.load);
+            !self.stale_reads[..*index].iter().any(is_same)
+        };
+        for (_, read) in self.stale_reads.iter().enumerate().filter(is_first) {
             let (thread, variable, load) = (who(read.load.thread), &read.variable, read.load.describe());
             if matches!(read.load.action, Action::Wait | Action::Signal) {
                 let stack = &read.load.stack;
@@ -215,13 +223,18 @@ impl WeakMemory {
         lines
     }
 
-    /// What to change, line by line.
-    pub fn remedies(&self) -> Vec<String> {
+    /// The orderings to change, line by line.
+    pub fn changes(&self) -> Vec<String> {
         let change = |change: &Change| {
             let to = crate::schema::name(&change.to);
             format!("make the {} {to}", change.operation.describe())
         };
-        let mut lines: Vec<String> = self.strengthening.iter().map(change).collect();
+        self.strengthening.iter().map(change).collect()
+    }
+
+    /// What to do about spurious failures and wake-ups, line by line.
+    pub fn remedies(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         if self.stale_reads.iter().any(StaleRead::is_spurious_failure) {
             lines.push("retry the compare-exchange in a loop, or use the strong one".into());
         }

@@ -170,6 +170,10 @@ pub fn object(object: &Object) -> String {
         ("stack", Some(name)) => format!("local variable {name}"),
         ("thread-local", Some(name)) => format!("thread-local {name}"),
         ("field", Some(name)) => format!("field {name}"),
+        ("heap", _) if let Some(field) = &object.field => {
+            let of_type = field.library_type.as_ref().map(|name| format!(" (`{name}`)"));
+            format!("field `{}`{} of a {freed}heap block", field.name, of_type.unwrap_or_default())
+        }
         ("heap", _) if object.size == 0 => format!("{freed}heap block{}", at(object)),
         ("heap", _) => format!("{freed}heap block of {}{}", count(object.size, "byte"), at(object)),
         ("mapping", Some(_)) => {

@@ -1,5 +1,6 @@
 //! Directed runs: targets, meetings, unordered pairs and freed blocks.
 
+mod added_lock;
 pub mod event_trace;
 pub mod freed_accesses;
 pub mod meeting;

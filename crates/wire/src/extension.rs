@@ -48,6 +48,19 @@ pub struct Third {
     pub overdue_ns: Option<u64>,
     /// A run that is directed at a cycle ends about this many scheduling points after threads have come to all its places; 0 if it does not.
     pub steps_at_cycle: u64,
+    /// The first time that all threads are blocked, this one wakes up spuriously.
+    pub wakes_when_stuck: Option<deadheat_model::ThreadId>,
+    /// Each access at a target behaves as if it were made under this lock.
+    pub added_lock: Option<AddedLock>,
+}
+
+/// Where a lock is that the program does not take by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AddedLock {
+    /// At this address.
+    At(u64),
+    /// At this distance from the accessed address, in the same object.
+    Beside(i64),
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

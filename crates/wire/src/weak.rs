@@ -13,7 +13,7 @@ pub struct Weak {
     pub model: MemoryModel,
     /// What of that is done.
     pub choices: Choices,
-    /// The operations with these [keys](AtomicOperation::key) have these orderings instead of their own.
+    /// The operations with one of these [keys](AtomicOperation::keys) have these orderings instead of their own.
     pub strengthened: Vec<(u64, MemoryOrder)>,
 }
 
@@ -33,6 +33,16 @@ pub enum Choices {
     Pattern(u8),
     /// Those that the plan's script needs.
     Scripted,
+}
+
+impl AtomicOperation {
+    /// The keys of an operation with this stack: one of the innermost frame, one of the two innermost, and so on.
+    pub fn keys(stack: &[u64]) -> impl Iterator<Item = u64> {
+        stack.iter().scan(0u64, |hash, frame| {
+            *hash = (hash.rotate_left(29) ^ frame).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            Some(*hash)
+        })
+    }
 }
 
 /// One executed atomic operation or fence.

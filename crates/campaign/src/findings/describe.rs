@@ -7,7 +7,7 @@ use crate::program::statement::Statement;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{Case, Records, Run};
 use deadheat_model::{LockMode, ObjectId, ObjectKind, ThreadId, Verdict, WaitReason};
-use deadheat_report::finding::{Access, Frame, FreedBlock, Lock, Object, Place, Thread, Waiting, own};
+use deadheat_report::finding::{Access, Frame, FreedBlock, Lock, Object, Place, SourceName, Thread, Waiting, own};
 use deadheat_report::notice::Limit;
 use deadheat_report::object_name::{Block, Name, Wanted};
 use deadheat_report::symbol::{Registers, Variable};
@@ -17,6 +17,9 @@ use deadheat_wire::python::Label;
 use deadheat_wire::record::{self, FreedUse, FreedUseKind, Held, Memory, Notice, StackFrame, Witness};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
+
+/// The frames of a stack whose variables may tell the type of a heap block.
+const FIELD_FRAMES: usize = 6;
 
 /// Names for addresses and sites; modules are read once.
 pub struct Names<'a> {
@@ -257,6 +260,7 @@ impl<'n> Described<'n> {
             kind: "unknown".into(),
             name: None,
             source: None,
+            field: None,
             python_type: None,
             size: 0,
             offset: 0,
@@ -280,6 +284,8 @@ impl<'n> Described<'n> {
                     let mut code = [a, b].into_iter().filter_map(|witness| witness.stack.first());
                     object.name = code.find_map(|code| self.symbols.python_field(*code, name, size, object.offset));
                     object.python_type = Some(name.into());
+                } else {
+                    object.field = self.field(&object, [a, b], stack);
                 }
                 None
             }
@@ -322,6 +328,14 @@ impl<'n> Described<'n> {
             (object.size, object.offset) = (variable.size, variable.offset);
         }
         object
+    }
+
+    /// The field of a heap block that these accesses touch. `allocation` is the block's stack.
+    fn field(&mut self, block: &Object, accesses: [&Witness; 2], allocation: &[u64]) -> Option<SourceName> {
+        let stacks = accesses.map(|witness| self.stack(&witness.stack, true));
+        let callers = accesses.iter().flat_map(|witness| witness.stack.iter().take(FIELD_FRAMES));
+        let code = Vec::from_iter(callers.chain(allocation.iter().take(FIELD_FRAMES)).copied());
+        self.symbols.heap_field(&code, &stacks, block.size, block.offset)
     }
 
     /// The local variable at an address, in one of these frames.

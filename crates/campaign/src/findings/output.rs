@@ -38,7 +38,7 @@ pub fn of_failure(run: &Run) -> Vec<String> {
             let rest = both().skip_while(|line| !is_it(line)).skip(2);
             rest.take_while(|line| line.starts_with(' ')).take(LINES).collect()
         }
-        Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_) => {
+        outcome if matches!(outcome, Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_)) || outcome.is_trap() => {
             let message = both().skip_while(|line| !is_failed_check(line));
             let message = message.take_while(|line| !line.starts_with("[ ") && !line.starts_with("====="));
             let message: Vec<String> = message.take(LINES).collect();

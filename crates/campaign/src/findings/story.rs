@@ -177,6 +177,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             .ended
             .as_ref()
             .map_or(0, |end| (end.hurried_ns + 500_000) / 1_000_000),
+        ready: story.ready.as_ref().map(|ready| ready.iter().map(|thread| thread.0).collect()),
         left_out: (plot.events.len() - told.len()) as u32,
         swap,
         events,

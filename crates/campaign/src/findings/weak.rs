@@ -30,14 +30,16 @@ impl Names<'_> {
         let mut strengthening: Vec<Change> = Vec::new();
         for (of, order) in &records.strengthening {
             let (operation, to) = (operation(&mut described, of), (*order).into());
-            if strengthening.iter().all(|known| !known.operation.is_at(&operation)) {
-                strengthening.push(Change { operation, to });
+            match strengthening.iter_mut().find(|known| known.operation.is_at(&operation)) {
+                Some(known) => known.to = known.to.max(to),
+                None => strengthening.push(Change { operation, to }),
             }
         }
         strengthening.sort_by_key(|change| change.operation.statement().map(|at| (at.file.clone(), at.line)));
         Some(WeakMemory {
             stale_reads,
             on_x86: weak.on_x86,
+            tested: !strengthening.is_empty(),
             strengthening,
         })
     }

@@ -8,7 +8,7 @@ use crate::program::context::Context;
 use deadheat_confirm::candidate::{Settled, Shown};
 use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_model::FindingKind;
-use deadheat_report::finding::{Access, Channel, Finding, HandOff, Order, value};
+use deadheat_report::finding::{Access, Channel, Finding, HandOff, LockRemedy, Order, value};
 use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
@@ -98,6 +98,14 @@ impl Names<'_> {
             finding.accesses = described.accesses(candidate, &u.first, &u.second);
             finding.object = Some(described.object(&u.memory, &u.first, &u.second));
         }
+        finding.lock_remedy = shown.lock_remedy.as_ref().map(|remedy| LockRemedy {
+            thread: remedy.thread.0,
+            lock: described.lock(&remedy.lock),
+            unlock: remedy
+                .unlock
+                .as_ref()
+                .map_or_else(Vec::new, |stack| described.stack(stack, false)),
+        });
         debug_assert!(!finding.accesses.is_empty(), "what is shown has two accesses");
         if finding.harm.is_some() {
             finding.ended_at = self.end(&shown.run);

@@ -5,19 +5,26 @@
 use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::limits::MINIMISING_RUNS;
-use deadheat_confirm::minimise::{self, Minimiser, Showing, Story};
+use deadheat_confirm::minimise::{self, Minimal, Minimiser, Showing, Story};
 use deadheat_confirm::outcome::Outcome;
-use deadheat_confirm::{BadEnd, Case, RunError};
+use deadheat_confirm::{BadEnd, Case, Run, RunError};
 use deadheat_model::{Evidence, Harm, HarmKind, SiteId};
+use deadheat_planner::Scope;
+use deadheat_wire::plan::{Plan, Policy};
 
 /// The minimiser makes up to this multiple of its runs where many preemptions remain. A finding without a failure begins with that much fewer.
 const EXTENSIONS: u32 = 4;
+
+/// The random schedules that look for a run to compare a failure with, and their probabilities of a switch in 1/1024.
+const WALKS: u32 = 16;
+const WALK_SWITCHES: [u32; 3] = [300, 100, 30];
 
 /// A finding to be minimised.
 pub struct Task<'a> {
     /// Its execution.
     pub shown: &'a mut Shown,
-    showing: Showing,
+    /// What a run must show to have the finding.
+    pub showing: Showing,
     harms: bool,
 }
 
@@ -106,32 +113,99 @@ pub fn minimise<'a, 'b: 'a>(
             (shown.meeting, shown.other) = (minimal.meeting, minimal.other);
         }
         (shown.plan, shown.run, shown.hash) = (minimal.plan, minimal.run, minimal.hash);
+        let is_unexplained = minimal.story.swap.is_none() && minimal.story.preemptions() == 0;
         shown.story = Some(minimal.story);
+        if is_unexplained && matches!(task.showing, Showing::Ends(_)) && shown.plan.extension.weak.is_none() {
+            explain_by_passing_run(minimiser, shown)?;
+        }
         Ok(())
     });
     results.into_iter().collect::<Result<(), RunError>>()?;
     Ok(!has_failure || !(minimiser.stop)())
 }
 
-/// The bad end of all ordinary runs, and a run that ends well: the fewest switches by which it does, and with them the
-/// story of the bad end. Tells the execution that ends well so.
-pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Result<Option<Shown>, RunError> {
-    let (fails, ends_well) = (Showing::Ends(bad.end()), BadEnd::of(&good.run));
+/// Of some random schedules whose runs are `wanted`, the one with the fewest switches.
+fn best_walk(
+    minimiser: Minimiser<'_>,
+    plan: &Plan,
+    wanted: impl Fn(&Run) -> bool,
+) -> Result<Option<(Plan, Run)>, RunError> {
+    let mut walks = Vec::new();
+    for seed in (0..WALKS.min(minimiser.runs).into()).take_while(|_| !(minimiser.stop)()) {
+        let policy = Policy::Random { seed, switch: WALK_SWITCHES[seed as usize % WALK_SWITCHES.len()] };
+        let plan = Plan { policy, ..plan.clone() };
+        let run = minimiser.executor.run(&plan)?;
+        walks.extend(wanted(&run).then_some((plan, run)));
+    }
+    Ok(walks.into_iter().min_by_key(|(_, run)| run.records.counts().switches))
+}
+
+/// A failure that needs no preemption has no switch to leave out. Its decisive steps are those that a passing run has in the other order.
+fn explain_by_passing_run(minimiser: Minimiser<'_>, shown: &mut Shown) -> Result<(), RunError> {
+    let Some((plan, run)) = best_walk(minimiser, &shown.plan, |run| Outcome::of(run) == Outcome::Exit(0))? else {
+        return Ok(());
+    };
+    let averting = averting(minimiser, &Outcome::of(&shown.run), &plan, &run)?;
+    if let Some((story, averting)) = shown.story.as_mut().zip(averting) {
+        story.swap = minimise::averted(story, &averting);
+        story.passing = Some(Box::new(averting.story));
+    }
+    Ok(())
+}
+
+/// The fewest switches of a passing run by which it does not end with `failure`.
+fn averting(minimiser: Minimiser<'_>, failure: &Outcome, plan: &Plan, run: &Run) -> Result<Option<Minimal>, RunError> {
     let other = |outcome: &Outcome| {
-        (!outcome.alike(&bad.outcome)).then(|| Harm {
+        (!outcome.alike(failure)).then(|| Harm {
             kind: HarmKind::ExitStatus,
             detail: String::new(),
         })
     };
     let minimiser = Minimiser {
-        runs: MINIMISING_RUNS,
+        averts: true,
         harm: &other,
         ..minimiser
     };
-    let Some(averting) = minimiser.minimise(&good.plan, &good.run, &Showing::Ends(ends_well))? else {
+    minimiser.minimise(plan, run, &Showing::Ends(BadEnd::of(run)))
+}
+
+/// The failure of a long loop can mostly happen in its first rounds too. Makes such a run the one that shows it, and returns whether there is one.
+pub fn shortened(minimiser: Minimiser<'_>, bad: &mut BadRun) -> Result<bool, RunError> {
+    let (fails, mut plan) = (Showing::Ends(bad.end()), bad.shown.plan.clone());
+    plan.extension.second.max_steps = Scope::BEGINNING_STEPS;
+    if bad.shown.run.records.counts().steps < 2 * Scope::BEGINNING_STEPS {
+        return Ok(false);
+    }
+    let minimiser = Minimiser {
+        runs: MINIMISING_RUNS,
+        harm: &Outcome::as_harm,
+        ..minimiser
+    };
+    let Some((plan, run)) = best_walk(minimiser, &plan, |run| fails.by(run))? else {
+        return Ok(false);
+    };
+    let Some(minimal) = minimiser.minimise(&plan, &run, &fails)? else {
+        return Ok(false);
+    };
+    (bad.shown.plan, bad.shown.run, bad.shown.hash) = (minimal.plan, minimal.run, minimal.hash);
+    bad.shown.story = Some(minimal.story);
+    Ok(true)
+}
+
+/// The bad end of all ordinary runs, and a run that ends well: the fewest switches by which it does, and with them the
+/// story of the bad end. Tells the execution that ends well so.
+pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Result<Option<Shown>, RunError> {
+    let minimiser = Minimiser {
+        runs: MINIMISING_RUNS,
+        ..minimiser
+    };
+    if shortened(minimiser, bad)? {
+        return Ok(None);
+    }
+    let Some(averting) = averting(minimiser, &bad.outcome, &good.plan, &good.run)? else {
         return Ok(None);
     };
-    if let Some(failing) = minimiser.minimise(&bad.shown.plan, &bad.shown.run, &fails)? {
+    if let Some(failing) = minimiser.minimise(&bad.shown.plan, &bad.shown.run, &Showing::Ends(bad.end()))? {
         let swap = minimise::averted(&failing.story, &averting);
         bad.shown.story = Some(Story {
             swap,

@@ -208,6 +208,7 @@ impl Words<'_> {
         };
         Object {
             source: None,
+            field: None,
             python_type: None,
             kind: kind.into(),
             name: name.as_deref().map(readable),

@@ -19,6 +19,7 @@ mod other_callers;
 mod proving;
 mod races;
 mod random;
+mod remedies;
 mod results;
 mod search_runs;
 mod side_effects;

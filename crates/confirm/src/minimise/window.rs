@@ -74,7 +74,9 @@ fn opened_at(story: &Story, step: u64) -> Option<Window> {
         return None;
     }
     let observer = steps[swap.first].thread;
-    let observes =
-        (opens..swap.first).find(|at| steps[*at].thread == observer && at_one_object(&steps[*at], &steps[opens]))?;
+    // The other thread may first have to take the lock that the preempted one was about to take.
+    let resumed = (swap.first..steps.len()).find(|at| steps[*at].thread == pending.thread);
+    let observes = (opens..resumed.unwrap_or(steps.len()))
+        .find(|at| steps[*at].thread == observer && at_one_object(&steps[*at], &steps[opens]))?;
     Some(Window { opens, observes })
 }

@@ -3,10 +3,10 @@
 use crate::outcome::Outcome;
 use crate::run::Run;
 use crate::run::records::StepDetails;
-use deadheat_model::Evidence;
+use deadheat_model::{Evidence, ThreadId};
 use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::plan::{Plan, Switch};
-use deadheat_wire::record::{Step, StepKind};
+use deadheat_wire::record::{Held, Stack, Step, StepKind};
 
 /// An execution that shows something, repeated once with the same schedule hash, unless another process [varies](Shown::varies) it.
 #[derive(Clone, Debug)]
@@ -27,6 +27,19 @@ pub struct Shown {
     pub other: Option<Run>,
     /// What happens in it, if it is minimised.
     pub story: Option<Story>,
+    /// The use of a lock that has removed its race in further runs.
+    pub lock_remedy: Option<LockRemedy>,
+}
+
+/// A change of locking that removes a race.
+#[derive(Clone, Debug)]
+pub struct LockRemedy {
+    /// The thread whose access has to change.
+    pub thread: ThreadId,
+    /// The lock.
+    pub lock: Held,
+    /// The unlock that has to come after the access. None if the thread has to take the lock.
+    pub unlock: Option<Stack>,
 }
 
 impl Shown {
@@ -41,6 +54,7 @@ impl Shown {
             meeting: None,
             other: None,
             story: None,
+            lock_remedy: None,
         }
     }
 }
@@ -67,6 +81,8 @@ pub struct Story {
     /// The run also fails if the preemption comes after the swap's second event, so joining that with its thread's previous use
     /// of the object is not enough.
     pub fails_later: bool,
+    /// In a run that is stuck, the threads that go on if they wake up spuriously. None if that was not tried.
+    pub ready: Option<Vec<ThreadId>>,
     /// The run in which they are swapped, if it was traced.
     pub passing: Option<Box<Story>>,
     /// Runs that the minimisation took.
@@ -104,6 +120,7 @@ impl Story {
             switches: records.switches_of(records.name(process)).copied().collect(),
             swap: None,
             window: None,
+            ready: None,
             passing: None,
             runs,
         }

@@ -64,10 +64,22 @@ impl Records {
         // A run that begins after the start-up lacks some of the main thread's.
         let freed_uses =
             |records: &Records| Vec::from_iter(records.freed_uses.iter().filter(|used| used.thread.0 != 0).cloned());
+        // A variable on a stack that is written for the first time holds what the runtime has left there.
+        let pairs = |records: &Records| {
+            let mut pairs = Vec::from_iter(records.pairs.iter().map(|pair| (pair.process, pair.record.clone())));
+            let witnesses = pairs
+                .iter_mut()
+                .flat_map(|(_, pair)| [&mut pair.first, &mut pair.second]);
+            witnesses
+                .filter(|witness| witness.access.kind.writes())
+                .for_each(|witness| witness.before.clear());
+            pairs
+        };
         let of_process =
             |(a, b): (&Process, &Process)| fields!(a, b; modules, libraries, threads, thread_names, objects, steps);
         compare("ended", &end(self), &end(other))
-            .or_else(|| fields!(self, other; granules, functions, reached, pairs, cycles, meetings, unordered, misuses))
+            .or_else(|| fields!(self, other; granules, functions, reached, cycles, meetings, unordered, misuses))
+            .or_else(|| compare("pairs", &pairs(self), &pairs(other)))
             .or_else(|| fields!(self, other; deadlock, hang, suspended, contention, contended, weak, log))
             .or_else(|| fields!(self, other; ended_early, places, busy, searches, edge_stacks, hand_offs, channels))
             .or_else(|| fields!(self, other; suspicions, sampled, freed_twice, diverged, lock_words, tries_locks))

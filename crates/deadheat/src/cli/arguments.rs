@@ -203,8 +203,11 @@ pub struct Replay {
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// Directory that keeps findings and schedules
-    #[arg(long, value_name = "DIR", default_value = ".deadheat")]
+    /// Show only this finding, in full
+    #[arg(value_name = "ID")]
+    pub id: Option<String>,
+    /// Directory that keeps findings and schedules; .deadheat by default, else that of the last `deadheat test`
+    #[arg(long, value_name = "DIR", default_value_os_t = super::last_store::default(), hide_default_value = true)]
     pub store: PathBuf,
     /// Report on this program only, given by path or file name
     #[arg(long, value_name = "FILE")]

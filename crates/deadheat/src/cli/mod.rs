@@ -13,6 +13,7 @@ mod duration;
 mod exploring;
 mod hunting;
 mod interrupt;
+mod last_store;
 pub mod manual;
 mod merge;
 mod new_test;

@@ -78,11 +78,11 @@ pub fn replay(arguments: Arguments) -> ExitCode {
     }
 }
 
-/// The directory of the store: the given one, or the one beside the given program, or the one here.
+/// The directory of the store: the given one, or the one beside the given program, or the default.
 pub fn store_directory(given: Option<&Path>, program: Option<&Program>) -> PathBuf {
     let beside = || program?.file.parent().map(|d| d.join(".deadheat"));
     let directory = given.map(PathBuf::from).or_else(beside);
-    directory.unwrap_or_else(|| PathBuf::from(".deadheat"))
+    directory.unwrap_or_else(super::last_store::default)
 }
 
 /// Why the store has no execution of a finding.

@@ -22,7 +22,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 /// `deadheat report`.
-pub fn report(arguments: Arguments) -> ExitCode {
+pub fn report(mut arguments: Arguments) -> ExitCode {
+    if arguments.id.is_some() {
+        arguments.all = arguments.program.is_none();
+        (arguments.output.verbose, arguments.output.suspected) = (true, true);
+    }
     let all = || {
         let report = stored::report(&read(&arguments)?, &arguments.store)?;
         Ok(vec![(report.program.file.clone(), report)])
@@ -37,6 +41,12 @@ pub fn report(arguments: Arguments) -> ExitCode {
             for (_, report) in &mut reports {
                 shards::note_missing_shards(&arguments.store, report);
                 output::count_timing(report, &arguments.output);
+            }
+            if let Some(id) = &arguments.id {
+                reports.retain_mut(|(_, report)| keep_only(report, id));
+                if reports.is_empty() {
+                    return failed(&format!("there is no finding {id} in {}", arguments.store.display()));
+                }
             }
             output::several(&reports, &arguments.output, &arguments.store)
         }
@@ -55,6 +65,16 @@ pub fn report(arguments: Arguments) -> ExitCode {
             Err(error) => failed(&error),
         },
     }
+}
+
+/// Reduces a report to the entries that have the cause of this one, and their tests. Returns whether it has any.
+fn keep_only(report: &mut Report, id: &str) -> bool {
+    let Some(named) = report.findings.iter().find(|finding| finding.id.eq_ignore_ascii_case(id)).cloned() else {
+        return false;
+    };
+    report.findings.retain(|other| other.id == named.id || !named.cause.is_empty() && other.cause == named.cause);
+    report.tests.retain(|test| report.findings.iter().any(|finding| finding.tests.contains(&test.name)));
+    true
 }
 
 /// Opens the store. A query could pass over damaged rows in silence, so the whole file is checked.

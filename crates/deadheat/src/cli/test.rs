@@ -393,6 +393,9 @@ impl TestOptions {
                 false => Ok(()),
             };
         };
+        if share.is_none() {
+            super::last_store::remember(&suite.store);
+        }
         let mut hunt = Session::start(options).run_tests(suite, &print)?;
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
         hunt.report.tests = hunt.report.tests.iter().map(counted).collect();

@@ -205,7 +205,11 @@ fn the_few_tries_of_a_quick_test_allow_for_event_loops_and_timed_stress() {
 #[test]
 fn one_run_predicts_an_inversion_of_the_locks_of_the_library() {
     let place = project("prebuilt-inversions");
-    let quick = |mode| place.run(&["test", "--effort=quick", "--budget=10m", "./program", "--", mode]).1;
+    let quick = |mode| {
+        place
+            .run(&["test", "--effort=quick", "--budget=10m", "./program", "--", mode])
+            .1
+    };
     for mode in ["Mutexes", "Beside a POSIX mutex"] {
         assert_has(&quick(mode), &["harmful deadlock", "waits for lock `first`"]);
     }

@@ -34,7 +34,7 @@ fn a_small_program_is_exhaustive_by_default() {
     let (status, text) = place.run(&["hunt", "--quiet", "--require-exhaustive", "--", "./counter"]);
     assert_eq!(status, 0, "{text}");
     assert!(
-        text.contains("exhaustive: 6 executions under c11, at most 1 spurious event each"),
+        text.contains("exhaustive: deadheat found no bug in all 6 executions under c11, at most 1 spurious event each"),
         "{text}"
     );
     let stats = stats(&place, &["--memory-model", "sc", "--max-spurious", "0"], "./counter");

@@ -1,7 +1,8 @@
 //! Advice for a data race.
 
-use super::{Hint, tested, untested};
-use crate::finding::{Access, Finding, Frame, Lock};
+use super::{Hint, observed, tested, untested};
+use crate::call::Call;
+use crate::finding::{Access, Finding, Frame, Lock, LockRemedy};
 use crate::frame::is_same_place;
 use crate::text::who;
 use crate::{dependency, words};
@@ -28,13 +29,9 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     // A failure is attributed to a race only if the other order passes, so that order was enforced by a run.
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
     if let Some((text, end)) = lifetime(first, second) {
-        let is_tested = early == Some(end);
-        return Hint { text, is_tested };
+        return Hint::new(text, early == Some(end));
     }
     let pairs = [(first, second), (second, first)];
-    if let Some(text) = pairs.iter().find_map(|(locked, other)| locksets(locked, other, others)) {
-        return untested(text);
-    }
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
         return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
     }
@@ -45,14 +42,13 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
              mutex across both, or use one atomic read-modify-write"
         );
-        return Hint { text, is_tested };
+        return Hint::new(text, is_tested);
     }
     if let Some(early) = early.filter(|_| is_direct && failing.is_some_and(|order| !order.torn)) {
         let late = if early == first { second } else { first };
         let [early, late] = [early, late].map(|access| format!("{} at {}", who(access.thread.number), place(access)));
-        return tested(format!(
-            "the program fails if {early} comes before {late}, even if both accesses are atomic; enforce the other order, or \
-             make it correct in both"
+        return observed(format!(
+            "this run fails because {early} comes before {late}, so making both accesses atomic is not enough"
         ));
     }
     if let Some((_, plain)) = pairs.iter().find(|(one, other)| one.atomic && !other.atomic) {
@@ -60,7 +56,7 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             "the other access is atomic; make the one at {} atomic too",
             place(plain)
         );
-        return Hint { text, is_tested };
+        return Hint::new(text, is_tested);
     }
     let remedy = match is_direct {
         true if pairs.iter().any(|(one, _)| one.kind == AccessKind::ReadWrite) => {
@@ -69,10 +65,8 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         true => "hold one mutex at both, make the variable atomic",
         false => "hold one mutex around both calls",
     };
-    Hint {
-        text: format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other"),
-        is_tested: is_tested && is_direct,
-    }
+    let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
+    Hint::new(text, is_tested && is_direct)
 }
 
 /// The places of a read and a later write of one variable, in one function or in two that it calls.
@@ -132,32 +126,68 @@ fn lifetime<'a>(first: &'a Access, second: &'a Access) -> Option<(String, &'a Ac
     Some((text, end))
 }
 
-fn locksets(locked: &Access, other: &Access, entries: &[&Finding]) -> Option<String> {
-    let holds = |access: &Access, lock: &Lock| access.locks.iter().any(|held| held.name.is_same(&lock.name));
+/// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.
+pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
+    let is_in_crate = |access: &Access| dependency::statement_in_crate(&access.stack).is_some();
+    if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
+        return None;
+    }
+    let pairs = [(first, second), (second, first)];
+    let remedy = [finding]
+        .into_iter()
+        .chain(others.iter().copied())
+        .find_map(|entry| remedy(entry, finding, others));
+    remedy.or_else(|| pairs.iter().find_map(|(locked, other)| locksets(locked, other)))
+}
+
+fn holds(access: &Access, lock: &Lock) -> bool {
+    access.locks.iter().any(|held| held.name.is_same(&lock.name))
+}
+
+/// The tested remedy of one entry of a finding.
+fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
+    let LockRemedy { thread, lock, unlock } = entry.lock_remedy.as_ref()?;
+    let here = place(entry.accesses.iter().find(|access| access.thread.number == *thread)?);
+    let name = format!("{} {}", lock.kind, lock.name);
+    if !unlock.is_empty() {
+        let unlocked = Call::of(unlock, true)?.at.place();
+        return Some(untested(format!(
+            "the other thread gets in because {name} is unlocked at {unlocked}; keep it locked for the access at {here}"
+        )));
+    }
+    let accesses = others.iter().chain([&main]).flat_map(|entry| &entry.accesses);
+    let places: BTreeSet<String> = accesses.filter(|access| holds(access, lock)).map(place).collect();
+    let holders = match places.len() {
+        1 => format!("the access at {} holds", places.first()?),
+        count => format!("{count} other accesses hold"),
+    };
+    Some(tested(format!(
+        "{holders} {name}; the one at {here} does not, so lock it there too"
+    )))
+}
+
+fn locksets(locked: &Access, other: &Access) -> Option<Hint> {
     let (lock, there, here) = (locked.locks.last()?, place(locked), place(other));
     if let Some(common) = locked.locks.iter().find(|lock| holds(other, lock)) {
         let is_faulty = common.shared && locked.kind != AccessKind::Read;
-        return is_faulty.then(|| {
+        let advice = || {
             format!(
                 "the write at {there} holds {}; lock it for writing",
                 words::lock(common)
             )
-        });
+        };
+        return is_faulty.then(advice).map(untested);
     }
-    let name = format!("{} {}", lock.kind, lock.name);
-    if let Some(another) = other.locks.last() {
-        let another = format!("{} {}", another.kind, another.name);
-        return Some(format!(
-            "the accesses hold different locks, {name} and {another}; hold the same one at both"
-        ));
-    }
-    let accesses = entries.iter().flat_map(|entry| &entry.accesses).chain([locked]);
-    let places: BTreeSet<String> = accesses.filter(|access| holds(access, lock)).map(place).collect();
-    let holders = match places.len() {
-        1 => format!("the access at {there} holds"),
-        count => format!("{count} other accesses hold"),
-    };
-    Some(format!(
-        "{holders} {name}; the one at {here} does not, so lock it there too"
-    ))
+    let name = |lock: &Lock| format!("{} {}", lock.kind, lock.name);
+    Some(observed(match other.locks.last() {
+        Some(another) => format!(
+            "the accesses hold different locks, {} and {}",
+            name(lock),
+            name(another)
+        ),
+        None => format!(
+            "the access at {there} holds {}, and the one at {here} holds no lock",
+            name(lock)
+        ),
+    }))
 }

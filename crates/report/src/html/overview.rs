@@ -22,7 +22,7 @@ const MAX_OPEN: usize = 1;
 pub struct Overview<'a> {
     pub heading: &'a str,
     report: &'a Report,
-    options: &'a Options,
+    pub options: &'a Options,
     /// Makes the anchors of a page's further reports unique.
     prefix: String,
     pub cards: Vec<Card<'a>>,

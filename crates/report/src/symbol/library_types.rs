@@ -45,6 +45,11 @@ impl LibraryTypes {
         (STANDARD_NAMESPACES.contains(&name) || self.is_library.get(name) == Some(&true)).then_some(name)
     }
 
+    /// Whether a type is a library's.
+    pub(super) fn is_library(&self, debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
+        self.library_of(unit, of).is_some() || is_class_of_library(debug, unit, of)
+    }
+
     /// The name of a variable's part without the members of libraries' types. `None` if that is its whole name.
     pub(super) fn source_name(&self, debug: &Debug, unit: &Unit, variable: &str, steps: &[Step]) -> Option<SourceName> {
         let (mut name, mut library_type) = (String::from(variable), None::<String>);

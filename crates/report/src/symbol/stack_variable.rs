@@ -25,11 +25,7 @@ impl Variables {
     /// The local variable at `address` in the frame of the function that holds the code address.
     pub(super) fn local_at(&self, address: u64, registers: Registers) -> Option<Variable> {
         let pc = registers.pc;
-        let candidates = self.functions.partition_point(|f| f.start <= pc);
-        let function = self.functions[..candidates]
-            .iter()
-            .rev()
-            .find(|f| pc < f.end.max(f.start + 1))?;
+        let function = self.function_at(pc)?;
         let unit = self.debug.units.get(function.unit)?;
         let mut entries = unit.entries_at_offset(function.at).ok()?;
         let mut frame = None;

@@ -7,7 +7,7 @@ use gimli::UnitOffset;
 const DEEPEST: u32 = 32;
 
 /// Follows typedefs and qualifiers to the type itself.
-fn resolve(unit: &Unit, mut at: UnitOffset) -> Option<Entry> {
+pub(super) fn resolve(unit: &Unit, mut at: UnitOffset) -> Option<Entry> {
     for _ in 0..DEEPEST {
         let entry = unit.entry(at).ok()?;
         match entry.tag() {

@@ -29,7 +29,7 @@ pub(super) struct Function {
 pub(super) struct Variables {
     pub(super) debug: Debug,
     pub(super) functions: Vec<Function>,
-    libraries: LibraryTypes,
+    pub(super) libraries: LibraryTypes,
     statics: Vec<Static>,
     thread_locals: Vec<Static>,
 }
@@ -102,6 +102,17 @@ impl Variables {
                 _ => {}
             }
         }
+    }
+
+    /// The function with this code address.
+    pub(super) fn function_at(&self, pc: u64) -> Option<&Function> {
+        let candidates = self.functions.partition_point(|f| f.start <= pc);
+        self.functions[..candidates].iter().rev().find(|f| pc < f.end.max(f.start + 1))
+    }
+
+    /// The types of a unit's static variables.
+    pub(super) fn static_types(&self, unit: usize) -> impl Iterator<Item = UnitOffset> {
+        self.statics.iter().filter(move |variable| variable.unit == unit).filter_map(|variable| variable.of)
     }
 
     /// The static variable at an address of the file.

@@ -17,7 +17,7 @@ pub fn write(out: &mut String, entries: &[Finding], options: &Options) -> Result
         return Ok(());
     };
     for line in hint::all(main, &Vec::from_iter(others)) {
-        writeln!(out, "  {} {line}", paint(BOLD, "help:"))?;
+        writeln!(out, "  {} {line}", paint(BOLD, line.label()))?;
     }
     let tests: BTreeSet<&str> = entries.iter().flat_map(|f| &f.tests).map(String::as_str).collect();
     if !tests.is_empty() {

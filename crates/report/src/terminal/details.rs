@@ -30,8 +30,18 @@ impl Details<'_> {
         self.waits()?;
         self.misuse()?;
         self.memory()?;
-        if let Some(end) = &finding.ended_at {
-            self.callers(format!("{} ends the program", end.thread.label()), &end.stack)?;
+        if let Some(end) = finding.ended_at.as_ref().filter(|end| self.has_callers(&end.stack)) {
+            writeln!(self.out, "  {} ends the program", end.thread.label())?;
+            let own = finding
+                .events()
+                .iter()
+                .filter(|event| event.thread == end.thread.number);
+            frames::write_end(
+                self.out,
+                &end.stack,
+                own.filter_map(|event| event.at.as_ref()),
+                self.verbose,
+            )?;
         }
         self.creations()?;
         self.orders()?;
@@ -48,11 +58,15 @@ impl Details<'_> {
 
     /// The stack of a statement that is marked in the source, unless the mark says all that the stack would.
     fn callers(&mut self, heading: String, stack: &[Frame]) -> Result {
-        let statements = stack.iter().filter(|frame| is_statement(frame)).count();
-        if stack.is_empty() || statements == 1 && !self.verbose {
-            return Ok(());
+        match self.has_callers(stack) {
+            true => self.stack(heading, stack),
+            false => Ok(()),
         }
-        self.stack(heading, stack)
+    }
+
+    fn has_callers(&self, stack: &[Frame]) -> bool {
+        let statements = stack.iter().filter(|frame| is_statement(frame)).count();
+        !stack.is_empty() && (statements != 1 || self.verbose)
     }
 
     /// One line that ends with the user's statement, or with `--verbose` the whole stack.

@@ -11,17 +11,38 @@ const MAX_FRAMES: usize = 3;
 
 /// Writes a stack. With `is_introduced`, its first statement has been named already.
 pub fn write(out: &mut String, stack: &[Frame], is_introduced: bool, verbose: bool) -> Result {
+    write_at_most(out, stack, (MAX_FRAMES, is_introduced), verbose)
+}
+
+/// Writes the stack at which a program ends. Helpers that log or abort may come before the function that has used shared state in
+/// these `steps` of the thread, so the stack is shown down to its caller.
+pub fn write_end<'a>(
+    out: &mut String,
+    stack: &[Frame],
+    steps: impl Iterator<Item = &'a Frame>,
+    verbose: bool,
+) -> Result {
+    let functions = Vec::from_iter(steps.map(|frame| &frame.function));
+    let sharing = stack
+        .iter()
+        .filter(|frame| is_statement(frame))
+        .position(|frame| functions.contains(&&frame.function));
+    let most = sharing.map_or(2 * MAX_FRAMES, |index| (index + 2).clamp(MAX_FRAMES, 4 * MAX_FRAMES));
+    write_at_most(out, stack, (most, false), verbose)
+}
+
+fn write_at_most(out: &mut String, stack: &[Frame], (most, is_introduced): (usize, bool), verbose: bool) -> Result {
     let lines = if verbose {
         stack.iter().map(in_full).collect()
     } else {
-        folded(stack, is_introduced)
+        folded(stack, most, is_introduced)
     };
     lines
         .iter()
         .try_for_each(|line| writeln!(out, "    {}", paint(DIM, line)))
 }
 
-fn folded(stack: &[Frame], is_introduced: bool) -> Vec<String> {
+fn folded(stack: &[Frame], most: usize, is_introduced: bool) -> Vec<String> {
     let mut frames: Vec<&Frame> = stack.iter().filter(|frame| is_statement(frame)).collect();
     if frames.is_empty() {
         let mut known = crate::frame::user_frames(stack).into_iter().chain(stack);
@@ -30,8 +51,8 @@ fn folded(stack: &[Frame], is_introduced: bool) -> Vec<String> {
     // clang makes two functions of one OpenMP region.
     frames.dedup_by(|a, b| a.function.contains(".omp") && names::function(&a.function) == names::function(&b.function));
     let entry = library_entry(stack).map(|entry| format!("inside {entry}"));
-    let more = frames.len().saturating_sub(MAX_FRAMES);
-    let shown = frames.into_iter().take(MAX_FRAMES).skip(usize::from(is_introduced));
+    let more = frames.len().saturating_sub(most);
+    let shown = frames.into_iter().take(most).skip(usize::from(is_introduced));
     let mut lines: Vec<String> = entry.into_iter().chain(shown.map(in_short)).collect();
     if let Some(last) = lines.last_mut().filter(|_| more > 0) {
         *last += &format!(" (and {})", crate::words::count(more as u64, "more caller"));

@@ -34,8 +34,9 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     let stats = &report.stats;
     // A store keeps the verdict of each test, but not its coverage.
     let last_line = match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
-        true => Some(verdict::short(stats.complete.get(), &stats.remaining)),
-        false => verdict::line_for_terminal(stats, options.verbose),
+        true => Some((Vec::new(), verdict::short(stats.complete.get(), &stats.remaining))),
+        false if !verdict::has_coverage(stats) => verdict::line(stats).map(|line| (Vec::new(), line)),
+        false => super::last_line::of(report, options),
     };
     totals(out, report, options)?;
     work(out, stats, last_line.is_none())?;
@@ -46,7 +47,11 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     for note in crate::notice::for_terminal(&report.notices, options.verbose) {
         writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
     }
-    last_line.map_or(Ok(()), |line| writeln!(out, "{}", paint(BOLD, line)))
+    let Some((details, line)) = last_line else {
+        return Ok(());
+    };
+    details.iter().try_for_each(|detail| writeln!(out, "{detail}"))?;
+    writeln!(out, "{}", paint(BOLD, line))
 }
 
 fn totals(out: &mut String, report: &Report, options: &Options) -> Result {

@@ -90,6 +90,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         scenario: None,
         hand_off: None,
         channel: None,
+        lock_remedy: None,
         cause: String::new(),
         origin: None,
         fingerprint: "0123456789abcdef".into(),
@@ -105,6 +106,7 @@ pub fn report() -> Report {
     ];
     race.object = Some(Object {
         source: None,
+        field: None,
         python_type: None,
         kind: "global".into(),
         name: Some("account[3].balance".into()),

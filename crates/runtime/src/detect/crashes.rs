@@ -1,13 +1,17 @@
 //! The handlers that record a crash or an exit.
 
+use crate::base::frames::Frame;
 use crate::base::real::real;
 use crate::detect::{observe, unseen};
 use crate::events::Place;
+use crate::memory::stack;
 use crate::os::ending::{CRASHES, die, finish, has_ended, set_handler};
+use crate::site;
 use crate::thread::{table, tls};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, ThreadId};
 use deadheat_wire::record::EndKind;
+use deadheat_wire::record::Stack;
 use libc::{c_int, siginfo_t};
 
 /// Handlers for crashes, the handler that runs last at `exit`.
@@ -42,6 +46,24 @@ pub fn is_ours(handler: usize) -> bool {
     handler == crashed as *const () as usize
 }
 
+/// The runtime reads the operand of an atomic operation before the program does, so it takes the fault. The unwinder cannot leave the
+/// entry routine of a site, and goes on from the site's own frame.
+fn stack_of_crash(frame: Frame, thread: ThreadId, bounds: (u64, u64)) -> Stack {
+    let (mut addresses, mut entry) = (Stack::new(), None);
+    stack::frames(frame, true, bounds, stack::DEPTH, |frame| {
+        entry = entry.or(site::handler::is_entry(frame.pc).then_some((addresses.len(), frame.stack)));
+        addresses.push(frame.pc);
+    });
+    let site = table::thread(thread).map(|t| t.frame.get());
+    if let Some(((index, _), site)) = entry.zip(site).filter(|((_, below), site)| site.stack > *below) {
+        addresses.truncate(index);
+        addresses.extend(stack::walk(site, true, bounds));
+        // Only the first address of a stack is exact.
+        addresses[index] += u64::from(index > 0);
+    }
+    addresses
+}
+
 /// Records a crash, then lets it happen.
 pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *mut libc::ucontext_t) {
     if signal == libc::SIGSEGV && crate::detect::outside::let_through(context) {
@@ -54,7 +76,7 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
         let kernel_made = (*info).si_code > 0;
         let fault = (faults && kernel_made).then(|| (*info).si_addr() as u64);
         (
-            crate::base::frames::Frame {
+            Frame {
                 pc: registers[libc::REG_RIP as usize] as u64,
                 frame: registers[libc::REG_RBP as usize] as u64,
                 stack: registers[libc::REG_RSP as usize] as u64,
@@ -70,7 +92,7 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
             Some(t) => (t.id, t.stack.get()),
             None => (ThreadId::MAIN, (0, 0)),
         };
-        let at = (id, crate::memory::stack::walk(frame, true, bounds));
+        let at = (id, stack_of_crash(frame, id, bounds));
         if let (false, libc::SIGSEGV, Some(address)) = (crate::direct::quarantine::dies(), signal, fault) {
             crate::direct::quarantine::faulted(address, id, &at.1);
         }

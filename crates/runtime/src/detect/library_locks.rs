@@ -33,7 +33,10 @@ pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
     if !lock_order::directed() || clocks::holds_word(t.id, address) {
         return usual;
     }
-    at_call(t, || lock_order::coming(t, Wait::Lock(ObjectKind::LockWord, address), usual)).unwrap_or(usual)
+    at_call(t, || {
+        lock_order::coming(t, Wait::Lock(ObjectKind::LockWord, address), usual)
+    })
+    .unwrap_or(usual)
 }
 
 /// The thread may have taken or released this word.

@@ -288,7 +288,7 @@ impl Executed {
     fn recorded(self) -> AtomicOperation {
         let Executed(thread, action, order, address, stack) = self;
         let stack = stacks::get(stack);
-        let key = stack.iter().fold(0, |hash, frame| Rng::new(hash ^ frame).bits());
+        let key = AtomicOperation::keys(&stack).last().unwrap_or(0);
         AtomicOperation {
             thread,
             action,
@@ -330,7 +330,7 @@ impl State {
 
     /// Keeps an operation for the report. Returns its ordering in this run.
     fn note(&mut self, thread: ThreadId, action: AtomicAction, order: MemoryOrder, address: u64) -> MemoryOrder {
-        let Some(t) = table::thread(thread).filter(|_| self.is_listed()) else {
+        let Some(t) = table::thread(thread).filter(|_| self.is_listed() || !self.plan.strengthened.is_empty()) else {
             return order;
         };
         let executed = Executed(thread, action, order, address, stacks::last_of(t, false));
@@ -342,8 +342,8 @@ impl State {
         if self.plan.strengthened.is_empty() {
             return order;
         }
-        let key = executed.recorded().key;
-        let strengthened = self.plan.strengthened.iter().find(|(of, _)| *of == key);
+        let of_key = |key: u64| self.plan.strengthened.iter().find(|(of, _)| *of == key);
+        let strengthened = AtomicOperation::keys(&stacks::get(executed.4)).find_map(of_key);
         strengthened.map_or(order, |(_, order)| *order)
     }
 

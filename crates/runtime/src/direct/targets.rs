@@ -15,7 +15,7 @@ use crate::detect::repeated_writes::{self, Write};
 use crate::detect::spin::{self, Locals};
 use crate::detect::{atomics, clocks, hot_atomics, machine_access, unseen, weak};
 use crate::direct::thread_states::{Place, place, state, updates, value};
-use crate::direct::{meeting, quarantine, thread_states, unordered};
+use crate::direct::{added_lock, meeting, quarantine, thread_states, unordered};
 use crate::sched::{running, search, state, token};
 use crate::site::{self, Site};
 use crate::systematic;
@@ -121,6 +121,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
         SiteKind::UnseenCode => unseen::at_assembly(thread, site),
         SiteKind::MachineAccess => machine_access::made(thread, site, address),
         kind if kind.is_access() => {
+            note_frame(frame);
             let sure = extent(site, address, len);
             // An operation that perhaps is none orders all the same: too much of that costs finds, too little truth.
             let len = if site.kind.is_atomic() && sure == 0 {
@@ -131,7 +132,6 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
             if len == 0 {
                 return;
             }
-            note_frame(frame);
             if site.target && are_spent() && !kind.is_atomic() {
                 return site.switch_off();
             }
@@ -207,8 +207,11 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     {
         spins(thread, spin, frame);
     }
+    let is_locked = added_lock::take(thread, address);
     let found = torn(site).then(|| value(address, len));
-    token::arrive(site.access(thread, address, len));
+    if !is_locked || token::would_meet(site.access(thread, address, len)) {
+        token::arrive(site.access(thread, address, len));
+    }
     meeting::left(thread);
     if let Some(found) = found.filter(|found| *found != value(address, len)) {
         put_back(address, len, found);

@@ -29,6 +29,18 @@ pub fn deadlock() -> ! {
     end(Stuck::Deadlock, EndKind::Deadlock)
 }
 
+static HAS_WOKEN: Shared<Cell<bool>> = Shared::cell(false);
+
+/// Ends the run as a deadlock, unless the plan asks what a waiting thread would do if it woke up now.
+pub fn deadlock_or_wake_up() {
+    let wanted = crate::base::settings::plan().and_then(|plan| plan.extension.third.wakes_when_stuck);
+    let can_wake = |t: &&Thread| matches!(t.wait.get(), Wait::Condition(_) | Wait::Futex(..));
+    match wanted.and_then(crate::thread::table::thread).filter(can_wake) {
+        Some(t) if !HAS_WOKEN.replace(true) => super::state::wake(t),
+        _ => deadlock(),
+    }
+}
+
 /// So many yields in a row brought nothing.
 pub fn hang(yields: u64) -> ! {
     end(Stuck::Hang { yields }, EndKind::Hang)

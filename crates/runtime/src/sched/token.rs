@@ -185,6 +185,11 @@ pub fn arrive(access: Access) {
     scheduler().alone.set(scheduler().is_alone(t));
 }
 
+/// Whether another thread stands before a target that conflicts with this access of the running one.
+pub fn would_meet(access: Access) -> bool {
+    me().is_some_and(|t| scheduler().meets(t, &access))
+}
+
 /// Gives the processor up, in a call that the program made.
 pub fn give_way(t: &Thread) {
     yield_as(t, Cause::Yield);

@@ -117,6 +117,9 @@ global_asm!(
     ".cfi_adjust_cfa_offset -8",
     "ret",
     ".cfi_endproc",
+    ".globl dh_site_entry_end",
+    ".hidden dh_site_entry_end",
+    "dh_site_entry_end:",
     ".size dh_site_entry, . - dh_site_entry",
     ".popsection",
     handler = sym dispatch,
@@ -125,6 +128,12 @@ global_asm!(
 
 unsafe extern "C" {
     fn dh_site_entry();
+    fn dh_site_entry_end();
+}
+
+/// Whether a code address lies in the routine through which a site enters the runtime.
+pub fn is_entry(address: u64) -> bool {
+    (dh_site_entry as *const () as u64..dh_site_entry_end as *const () as u64).contains(&address)
 }
 
 /// Called for each execution of a site that is switched on.

@@ -11,7 +11,7 @@ pub mod call_table;
 mod decode;
 pub mod functions;
 pub mod group;
-mod handler;
+pub mod handler;
 pub mod hot;
 mod layout_version;
 pub mod machine_sites;

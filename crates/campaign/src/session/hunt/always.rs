@@ -71,15 +71,17 @@ impl Subject<'_> {
                 return None;
             }
         }
-        let Some(good) = passing else {
-            return Some(AlwaysBad::Crash(bad));
-        };
         let stage = self.executor();
         let minimiser = Minimiser {
             executor: stage,
             runs: 0,
             stop: &|| stage.stopped(),
+            averts: false,
             harm: &|_| None,
+        };
+        let Some(good) = passing else {
+            self.or_note(minimisation::shortened(minimiser, &mut bad));
+            return Some(AlwaysBad::Crash(bad));
         };
         let averted = minimisation::averted(minimiser, &mut bad, &good);
         let averted = averted.unwrap_or_else(|error| {

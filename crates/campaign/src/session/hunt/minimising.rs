@@ -37,7 +37,7 @@ impl Findings {
         !self.tasks(false).0.is_empty()
     }
 
-    /// Shrinks the schedules of the findings that are due, and finds the orderings that would forbid their stale reads.
+    /// Shrinks the schedules of the findings that are due, and tests their remedies.
     pub(super) fn minimise(&mut self, subject: &Subject<'_>, allowance: Allowance, is_ending: bool) {
         // Most findings of one test have one cause. With a price, each gets half the runs of the one before, which bounds their sum.
         let (earlier, has_price) = (self.minimised, self.has_price);
@@ -54,16 +54,24 @@ impl Findings {
             executor,
             runs: 0,
             stop: &|| executor.stopped(),
+            averts: false,
             harm: &|outcome| baseline.harm(outcome),
         };
-        match minimisation::minimise(minimiser, tasks.iter_mut().zip(runs), subject.options.jobs) {
+        match minimisation::minimise(
+            minimiser,
+            tasks.iter_mut().zip(runs.iter().copied()),
+            subject.options.jobs,
+        ) {
             Ok(true) => {}
             Ok(false) => subject.note_once(Notice::MinimisationCut),
             Err(error) => subject.note_error(error),
         }
         // Those with a story are no tasks any more. Their keys would hide another run with the same schedule.
         not_minimised.extend(tasks.iter().filter(|task| task.shown.story.is_none()).map(Task::key));
-        subject.strengthen(tasks.into_iter().map(|task| task.shown), phase);
+        tasks
+            .iter_mut()
+            .zip(runs)
+            .for_each(|(task, runs)| subject.find_remedy(task, runs, phase));
     }
 }
 

@@ -3,18 +3,14 @@
 use super::proving::Trials;
 use super::races::Races;
 use super::subject::Subject;
-use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::detection::{Detection, Examined};
 use crate::predict::phase_one::PhaseOne;
-use crate::program::context::Context;
 use crate::search::weak::{WeakProofs, is_on_x86};
-use deadheat_confirm::candidate::{BadRun, Shown};
+use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Case, RunError};
 use deadheat_model::weak::MemoryModel;
-use deadheat_report::finding::Frame;
-use deadheat_wire::weak::AtomicOperation;
 
 /// The most races that are proven, or tried to be. Further ones are listed as unproven.
 const MAX_RACES: usize = 8;
@@ -115,29 +111,5 @@ impl Subject<'_> {
     /// Whether the hunt looks for runs that end otherwise than the baseline runs, which pass.
     pub(super) fn can_differ(&self) -> bool {
         self.searches() && self.baseline.always_fails().is_none() && !self.baseline.has_one_schedule()
-    }
-
-    /// Finds the orderings that would forbid the stale reads of these findings: in the user's code, else in a
-    /// dependency. A standard library is not theirs to change.
-    pub(super) fn strengthen<'s>(&self, all: impl Iterator<Item = &'s mut Shown>, phase: &PhaseOne) {
-        for shown in all.filter(|shown| shown.plan.extension.weak.is_some()) {
-            let (context, mut names) = (Context::of(&shown.run.records, 0), Names::new(&phase.sites));
-            let mut described = names.of(&context);
-            for is_in_reach in [Frame::of_user, |frame: &Frame| !frame.of_system()] {
-                let mut may_change = |operation: &AtomicOperation| {
-                    let stack = described.stack(&operation.stack, true);
-                    deadheat_report::weak::statement(&stack).is_some_and(is_in_reach)
-                };
-                match self
-                    .judge()
-                    .strengthening((shown, self.options.memory_model), &mut may_change)
-                {
-                    Ok(changes) if changes.is_empty() => continue,
-                    Ok(changes) => shown.run.records.strengthening = changes,
-                    Err(error) => self.note_error(error),
-                }
-                break;
-            }
-        }
     }
 }

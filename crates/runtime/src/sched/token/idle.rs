@@ -45,7 +45,7 @@ impl Scheduler {
         signals::collect();
         match (self.list(false), is_deadlock) {
             (true, _) => {}
-            (false, true) => stuck::deadlock(),
+            (false, true) => stuck::deadlock_or_wake_up(),
             (false, false) => ending::end_early(),
         }
     }
@@ -127,7 +127,8 @@ impl Scheduler {
 
     /// The run ends after about this many further scheduling points at the latest.
     pub fn end_within(&self, steps: u64) {
-        self.last_step.update(|last| last.min(self.step.get().saturating_add(steps)));
+        self.last_step
+            .update(|last| last.min(self.step.get().saturating_add(steps)));
         self.plan_next_look();
     }
 

@@ -375,7 +375,8 @@ impl Scheduler {
             return self.wait_outside(deadline, wants);
         }
         if deadline == NEVER {
-            stuck::deadlock();
+            stuck::deadlock_or_wake_up();
+            return self.list(wants);
         }
         self.jump(deadline, wants)
     }

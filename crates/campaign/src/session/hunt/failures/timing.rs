@@ -69,6 +69,7 @@ impl Findings {
                 executor: subject.executor(),
                 runs: allowance.at_most(MINIMISING_RUNS / 2),
                 stop: &subject.stopper(),
+                averts: false,
                 harm: &|outcome| baseline.harm(outcome),
             };
             let shortest = subject.or_note(minimiser.shortest_stall(subject.judge(), failure));

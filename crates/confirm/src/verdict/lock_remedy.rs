@@ -1,0 +1,143 @@
+//! Finds a change of locking that removes a race, by further directed runs.
+//!
+//! A lock that one access holds is added at the other. That fails if the program then deadlocks, fails, or still races. If no lock can be
+//! added, a thread may have unlocked one too early: each meeting then needs the other thread to take that lock in between.
+
+use crate::outcome::Outcome;
+use crate::outcome::shown::{LockRemedy, Shown};
+use crate::run::{Run, RunError};
+use crate::verdict::candidate::{meetings, unordered};
+use crate::verdict::judge::Judge;
+use deadheat_model::{LockMode, ObjectKind};
+use deadheat_wire::extension::AddedLock;
+use deadheat_wire::plan::{Plan, Targets};
+use deadheat_wire::record::{Held, Meeting, Memory, Step, StepKind, Witness};
+
+/// The most locks that are tried.
+const MAX_LOCKS: usize = 3;
+
+impl Judge<'_> {
+    /// The remedy of the race that `shown` proves. Each one that is considered gets this many runs.
+    pub fn lock_remedy(&self, pair: &Targets, shown: &Shown, runs: u32) -> Result<Option<LockRemedy>, RunError> {
+        let met = meetings(pair, &shown.run)
+            .next()
+            .map(|m| (&m.arriving, &m.postponed, &m.memory));
+        let apart = || unordered(pair, &shown.run).map(|u| (&u.first, &u.second, &u.memory));
+        let Some((a, b, memory)) = met.or_else(apart) else {
+            return Ok(None);
+        };
+        let targets = Targets {
+            unordered: false,
+            ..pair.clone()
+        };
+        let plans = || (0..runs).map(|number| self.rules.directed_or_walk(&targets, number));
+        for (lock, lacking) in missing_locks(a, b).chain(missing_locks(b, a)).take(MAX_LOCKS) {
+            let added = Some(place_of(lock, lacking, memory));
+            let with_lock = plans().map(|mut plan| {
+                plan.extension.third.added_lock = added;
+                plan
+            });
+            if self.all_pass(pair, with_lock)? {
+                let (thread, lock, unlock) = (lacking.access.thread, lock.clone(), None);
+                return Ok(Some(LockRemedy { thread, lock, unlock }));
+            }
+        }
+        match met.is_some() && Outcome::of(&shown.run).as_harm().is_none() {
+            true => self.early_unlock(pair, &shown.plan, plans()),
+            false => Ok(None),
+        }
+    }
+
+    fn all_pass(&self, pair: &Targets, plans: impl Iterator<Item = Plan>) -> Result<bool, RunError> {
+        for plan in plans {
+            let run = self.executor.run(&plan)?;
+            let outcome = Outcome::of(&run);
+            if outcome.inconclusive() || outcome.as_harm().is_some() || meetings(pair, &run).next().is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The unlock that has let the other thread in, at every meeting of all these runs.
+    fn early_unlock(
+        &self,
+        pair: &Targets,
+        shown: &Plan,
+        others: impl Iterator<Item = Plan>,
+    ) -> Result<Option<LockRemedy>, RunError> {
+        let mut remedy: Option<LockRemedy> = None;
+        for plan in [shown.clone()].into_iter().chain(others) {
+            let run = self.executor.run(&Plan { trace: true, ..plan })?;
+            for meeting in meetings(pair, &run) {
+                match unlock_before(steps_until(&run, meeting.process, meeting.step), meeting) {
+                    Some(found) if remedy.as_ref().is_none_or(|known| known.unlock == found.unlock) => {
+                        remedy.get_or_insert(found);
+                    }
+                    _ => return Ok(None),
+                }
+            }
+            if remedy.is_none() || Outcome::of(&run).inconclusive() {
+                return Ok(None);
+            }
+        }
+        Ok(remedy)
+    }
+}
+
+/// The locks that one access holds and the other lacks, the innermost first.
+fn missing_locks<'w>(holding: &'w Witness, lacking: &'w Witness) -> impl Iterator<Item = (&'w Held, &'w Witness)> {
+    let is_missing = |lock: &&Held| lacking.held.iter().all(|held| held.object != lock.object);
+    let excludes = |lock: &&Held| lock.mode == LockMode::Write || !holding.access.kind.writes();
+    let locks = holding.held.iter().rev().filter(is_missing).filter(excludes);
+    locks.map(move |lock| (lock, lacking))
+}
+
+/// A heap block may have another address in another schedule, and each such object has its own lock.
+fn place_of(lock: &Held, access: &Witness, memory: &Memory) -> AddedLock {
+    let address = lock.object.address;
+    match memory {
+        Memory::Heap { start, len, .. } if address.wrapping_sub(*start) < *len => {
+            AddedLock::Beside(address.wrapping_sub(access.access.bytes.start) as i64)
+        }
+        _ => AddedLock::At(address),
+    }
+}
+
+/// The steps of a process up to this one. There are none if its trace ends earlier.
+fn steps_until(run: &Run, process: usize, step: u64) -> &[Step] {
+    let all = run
+        .records
+        .processes
+        .get(process)
+        .map_or(&[][..], |process| &process.steps);
+    let is_covered = all.last().is_some_and(|last| last.step >= step);
+    &all[..all.partition_point(|own| is_covered && own.step <= step)]
+}
+
+/// The last synchronisation of one thread of a meeting, if that is an unlock after which the other thread has taken the lock.
+fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<LockRemedy> {
+    let threads = [meeting.arriving.access.thread, meeting.postponed.access.thread];
+    let of = |(thread, other)| {
+        let at = steps
+            .iter()
+            .rposition(|step| step.thread == thread && step.kind != StepKind::Accesses)?;
+        let (step, (kind, object)) = (&steps[at], steps[at].object?);
+        let is_unlock = step.kind == StepKind::Gives && matches!(kind, ObjectKind::Mutex | ObjectKind::SpinLock);
+        // A thread that comes for a lock may have to wait, so only its unlock shows that it had the lock.
+        let holds =
+            |witness: &Witness| witness.access.thread == other && witness.held.iter().any(|held| held.object == object);
+        let gives = |later: &Step| (later.thread, later.kind, later.object) == (other, StepKind::Gives, step.object);
+        let was_taken = steps[at..].iter().any(gives) || holds(&meeting.arriving) || holds(&meeting.postponed);
+        (is_unlock && was_taken).then(|| LockRemedy {
+            thread,
+            lock: Held {
+                kind,
+                object,
+                mode: LockMode::Write,
+            },
+            unlock: Some(step.stack.clone()),
+        })
+    };
+    of((threads[0], threads[1])).or_else(|| of((threads[1], threads[0])))
+}

@@ -1,0 +1,34 @@
+//! Remembers the store of the last suite that was tested from a directory, so that other commands find it without `--store`.
+
+use deadheat_campaign::confirm::user_cache;
+use deadheat_campaign::store::DIRECTORY;
+use std::ffi::OsString;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Path, PathBuf};
+
+/// The file in the user's cache that has the store's path. The source tree gets no file.
+fn record() -> io::Result<PathBuf> {
+    let mut hasher = DefaultHasher::new();
+    std::env::current_dir()?.hash(&mut hasher);
+    Ok(user_cache::directory()?.join(format!("stores/{:016x}", hasher.finish())))
+}
+
+/// A suite has used this store. Without a cache, later commands need the `--store` that the report prints.
+pub fn remember(store: &Path) {
+    let write = |file: PathBuf| {
+        std::fs::create_dir_all(file.parent().unwrap_or(&file))?;
+        std::fs::write(&file, std::path::absolute(store)?.as_os_str().as_bytes())
+    };
+    let _ = record().and_then(write);
+}
+
+/// The store in the current directory, else that of the last suite.
+pub fn default() -> PathBuf {
+    let here = PathBuf::from(DIRECTORY);
+    let last = record()
+        .and_then(std::fs::read)
+        .map(|path| PathBuf::from(OsString::from_vec(path)));
+    last.ok().filter(|last| !here.exists() && last.is_dir()).unwrap_or(here)
+}

@@ -1,0 +1,140 @@
+//! A report names the place to fix, and gives only advice that is right.
+
+use crate::programs::Place;
+
+/// The text of a default hunt in one of the programs here.
+macro_rules! report {
+    ($file:literal) => {{
+        let place = Place::new(concat!("advice-", $file));
+        let (compiler, standard) = if $file.ends_with(".c") {
+            ("cc", "-std=gnu11")
+        } else {
+            ("c++", "-std=c++20")
+        };
+        let program = place.build_with(compiler, $file, include_str!($file), &["-O1", "-w", standard]);
+        let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--", program.to_str().unwrap()]);
+        report.replace(concat!($file, ":"), "line ")
+    }};
+}
+
+fn assert_has(report: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(report.contains(part), "{part}: {report}");
+    }
+}
+
+fn advice(report: &str) -> Vec<&str> {
+    report
+        .lines()
+        .filter_map(|line| line.strip_prefix("  help: "))
+        .collect()
+}
+
+#[test]
+fn a_lock_whose_use_would_deadlock_is_not_recommended() {
+    let report = report!("advice_names_callers_lock.c");
+    let [advice] = advice(&report)[..] else {
+        panic!("{report}")
+    };
+    assert_has(
+        advice,
+        &[
+            "mutex `engine` is unlocked at line 13",
+            "keep it locked for the access at line 14",
+        ],
+    );
+}
+
+#[test]
+fn only_the_orderings_that_are_needed_are_recommended() {
+    let report = report!("advice_names_static_guard.cpp");
+    let advice = advice(&report);
+    assert_eq!(advice.len(), 3, "{report}");
+    for (advice, line) in advice.iter().zip(["line 30", "line 32", "line 37"]) {
+        assert_has(advice, &[line, "seq_cst (tested)"]);
+    }
+}
+
+#[test]
+fn a_fault_in_an_atomic_operation_has_its_own_frame() {
+    let report = report!("crash_in_counter_chain.c");
+    assert_has(
+        &report,
+        &["in peek at line 10", "in total at line 14", "in scrape at line 17"],
+    );
+    assert!(!report.contains("dh_"), "{report}");
+}
+
+#[test]
+fn a_fatal_message_in_a_long_loop_has_its_callers_and_a_short_trace() {
+    let report = report!("fatal_log_hides_caller.c");
+    assert_has(
+        &report,
+        &[
+            "output | CRITICAL: holders > 0",
+            "in intern at line 22",
+            "(drop at line 30",
+            "trace, with",
+        ],
+    );
+}
+
+#[test]
+fn the_wait_of_an_idle_worker_is_not_blamed() {
+    let report = report!("idle_workers_take_the_blame.c");
+    let [advice] = advice(&report)[..] else {
+        panic!("{report}")
+    };
+    assert_has(advice, &["the signal at line 13", "the wait at line 38", "(tested)"]);
+}
+
+#[test]
+fn a_hang_in_the_default_schedule_shows_the_read_and_the_write_that_it_missed() {
+    let report = report!("stop_skipped_before_start.c");
+    assert_has(
+        &report,
+        &[
+            "main atomically reads `members` = 0",
+            "T1 atomically updates `members` = 1",
+        ],
+    );
+    assert!(advice(&report).is_empty(), "{report}");
+}
+
+#[test]
+fn fields_of_heap_blocks_are_named_and_a_missing_lock_is_tested() {
+    let report = report!("heap_fields.cpp");
+    let parts = [
+        "on field `Cache.stats.misses` of a heap block",
+        "on field `Cache.keys` (`std::vector<int>`)",
+        "on field `Slot.state`",
+        // A type of the same size is no reason to name a field.
+        "on heap block of 16 bytes, offset 4",
+        "so lock it there too (tested)",
+    ];
+    assert_has(&report, &parts);
+}
+
+#[test]
+fn the_last_line_leads_to_commands_that_find_the_store_of_a_suite() {
+    let place = Place::new("advice-store");
+    let built = place.build_with("cc", "race.c", include_str!("advice_names_callers_lock.c"), &["-O1"]);
+    std::fs::create_dir(place.join("build")).unwrap();
+    std::fs::rename(built, place.join("build/race")).unwrap();
+    let run = |arguments: &[&str]| {
+        let output = place
+            .tool(arguments)
+            .env("DEADHEAT_CACHE", place.join("cache"))
+            .output()
+            .unwrap();
+        (output.status.code().unwrap(), crate::programs::text(&output))
+    };
+    assert_has(
+        &run(&["test", "build/race"]).1,
+        &[": deadheat proved 1 bug ", "Fix F1, and check the fix with"],
+    );
+    assert!(!place.join(".deadheat").exists());
+    assert_has(&run(&["report", "f1"]).1, &["F1 real data race", "95 % confidence"]);
+    assert_has(&run(&["report", "F9"]).1, &["there is no finding F9"]);
+    assert_eq!([run(&["replay", "F1"]).0, run(&["verify", "F1"]).0], [0, 1]);
+}

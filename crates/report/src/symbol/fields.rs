@@ -1,0 +1,141 @@
+//! The field of a heap block at an offset.
+//!
+//! A block has no type of its own. The variables of the functions that allocate and access it point to some types, and those that fit the
+//! block are its candidates. A candidate counts if the source of the access names its field, so that a type of the right size is not taken
+//! by chance. Without the source, the size must be exact.
+
+use super::dwarf::{Entry, Unit, reference};
+use super::types;
+use super::variables::Variables;
+use crate::finding::SourceName;
+use gimli::UnitOffset;
+use std::collections::{HashSet, VecDeque};
+
+/// The most types that are looked at for one function.
+const MAX_TYPES: usize = 4096;
+/// The most bytes before an object in its block, as in those of `Arc` and `make_shared`.
+const MAX_HEADER: u64 = 24;
+
+/// A field that may lie at the offset.
+pub(super) struct Candidate {
+    /// The type and the field: `job.next`.
+    pub name: SourceName,
+    /// Whether the type has the size of the block.
+    pub is_exact: bool,
+}
+
+/// The candidate that the words of these source lines confirm, unless others contradict it. `lines` is empty if the source is missing.
+pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option<SourceName> {
+    fn words(text: &str) -> impl Iterator<Item = &str> {
+        text.split(|c: char| !c.is_alphanumeric() && c != '_')
+            .filter(|word| word.starts_with(|c: char| !c.is_numeric()))
+    }
+    let fields = |candidate: &Candidate| candidate.name.name.split_once('.').unwrap_or_default().1.to_owned();
+    let is_named = |word: &str| lines.iter().any(|line| words(line).any(|own| own == word));
+    candidates.retain(|candidate| words(&fields(candidate)).any(is_named) || lines.is_empty() && candidate.is_exact);
+    if candidates.iter().any(|candidate| candidate.is_exact) {
+        candidates.retain(|candidate| candidate.is_exact);
+    }
+    // A structure may begin with another one, and fill a block of the same size.
+    let first = candidates.first()?;
+    let last_field = |candidate: &Candidate| candidate.name.name.rsplit('.').next().map(String::from);
+    let agrees =
+        |other: &Candidate| last_field(other) == last_field(first) && (other.is_exact || other.name == first.name);
+    candidates.iter().all(agrees).then(|| first.name.clone())
+}
+
+impl Variables {
+    /// The candidates that the function with this code address knows of, the nearest to its variables first.
+    pub(super) fn heap_fields(&self, pc: u64, size: u64, offset: u64) -> Vec<Candidate> {
+        let Some((unit, variables)) = self.variable_types(pc) else {
+            return Vec::new();
+        };
+        let mut candidates = Vec::new();
+        for (named, structure) in pointees(unit, variables) {
+            let own = types::size(unit, structure);
+            let Some(rest) = size.checked_sub(own).filter(|_| own > 0) else {
+                continue;
+            };
+            // It may be an element of an array, follow a header, or be followed by a flexible member.
+            let element = size.is_multiple_of(own).then(|| offset - offset % own);
+            let after_header = (rest <= MAX_HEADER).then_some(rest & !7);
+            let starts = [element, after_header, Some(0)].into_iter().flatten();
+            let names = starts.filter_map(|start| self.field(unit, named, offset.checked_sub(start)?));
+            candidates.extend(names.map(|name| Candidate {
+                name,
+                is_exact: rest == 0,
+            }));
+        }
+        candidates
+    }
+
+    /// The name of the field at an offset in a type. It begins at the outermost type of the user's.
+    fn field(&self, unit: &Unit, of: UnitOffset, offset: u64) -> Option<SourceName> {
+        let (steps, _) = types::path(&self.debug, unit, of, offset);
+        let first = steps.iter().position(|step| {
+            !step.text.starts_with('[') && !self.libraries.is_library(&self.debug, unit, step.within)
+        })?;
+        // An anonymous structure has the name of its typedef.
+        let name_of = |at| self.debug.name(unit, &unit.entry(at).ok()?);
+        let root = name_of(steps[first].within).or_else(|| name_of(of).filter(|_| first == 0))?;
+        let root = root.split('<').next().unwrap_or_default();
+        let whole = || SourceName {
+            name: steps[first..].iter().fold(root.into(), |name, step| name + &step.text),
+            library_type: None,
+        };
+        let name = self
+            .libraries
+            .source_name(&self.debug, unit, root, &steps[first..])
+            .unwrap_or_else(whole);
+        name.name.contains('.').then_some(name)
+    }
+
+    /// The types of the variables of the function with this code address, and then those of its unit's static variables.
+    fn variable_types(&self, pc: u64) -> Option<(&Unit, Vec<UnitOffset>)> {
+        let function = self.function_at(pc)?;
+        let unit = self.debug.units.get(function.unit)?;
+        let (mut entries, mut found) = (unit.entries_at_offset(function.at).ok()?, Vec::new());
+        let outer = entries.next_dfs().ok()??.depth();
+        while let Some(entry) = entries.next_dfs().ok()?.filter(|entry| entry.depth() > outer) {
+            if matches!(entry.tag(), gimli::DW_TAG_variable | gimli::DW_TAG_formal_parameter) {
+                found.extend(self.debug.type_of(unit, entry));
+            }
+        }
+        found.extend(self.static_types(function.unit));
+        Some((unit, found))
+    }
+}
+
+/// The structures that values of these types point to, directly or through further ones. Each is given as it is named, and resolved.
+fn pointees(unit: &Unit, roots: Vec<UnitOffset>) -> Vec<(UnitOffset, UnitOffset)> {
+    let mut open = VecDeque::from_iter(roots.into_iter().map(|at| (at, false)));
+    let (mut seen, mut found) = (HashSet::new(), Vec::new());
+    while let Some((named, is_pointed_to)) = open.pop_front().filter(|_| seen.len() < MAX_TYPES) {
+        let Some(entry) = types::resolve(unit, named).filter(|entry| seen.insert((entry.offset(), is_pointed_to)))
+        else {
+            continue;
+        };
+        match entry.tag() {
+            gimli::DW_TAG_structure_type | gimli::DW_TAG_class_type => {
+                found.extend(is_pointed_to.then_some((named, entry.offset())));
+                open.extend(member_types(unit, &entry).into_iter().map(|of| (of, false)));
+            }
+            tag => open.extend(reference(&entry, gimli::DW_AT_type).map(|of| (of, tag != gimli::DW_TAG_array_type))),
+        }
+    }
+    found
+}
+
+fn member_types(unit: &Unit, structure: &Entry) -> Vec<UnitOffset> {
+    let (mut tree, mut found) = (unit.entries_tree(Some(structure.offset())).ok(), Vec::new());
+    let mut children = tree
+        .as_mut()
+        .and_then(|tree| tree.root().ok())
+        .map(|root| root.children());
+    while let Some(child) = children.as_mut().and_then(|children| children.next().ok()?) {
+        if matches!(child.entry().tag(), gimli::DW_TAG_member | gimli::DW_TAG_inheritance) {
+            found.extend(reference(child.entry(), gimli::DW_AT_type));
+        }
+    }
+    found
+}

@@ -1,0 +1,116 @@
+//! The end of a report in words for a newcomer. The last line says what was found, how deep the search went, and what to do next. The
+//! figures of the search, and each thing that it has left, come before on lines of their own.
+
+use crate::cause::{self, Group};
+use crate::completeness::Effort;
+use crate::document::Report;
+use crate::options::Options;
+use crate::stats::Stats;
+use crate::verdict;
+use crate::words::count;
+use deadheat_model::Verdict;
+
+/// The lines before the last, and the last. Commands that do not hunt have none.
+pub fn of(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
+    let stats = &report.stats;
+    if !stats.complete.get() && stats.remaining.is_empty() {
+        return None;
+    }
+    let (word, depth, further) = depth(stats);
+    let proven = cause::grouped(
+        report
+            .findings
+            .iter()
+            .filter(|finding| finding.verdict >= Verdict::Real),
+    );
+    let found = match (proven.len(), stats.baseline.is_some()) {
+        (0, _) if report.count_observed() > 0 => "observed races that it could not prove".into(),
+        (0, false) => "found no bug".into(),
+        (0, true) => "found no new bug".into(),
+        (bugs, false) => format!("proved {}", count(bugs as u64, "bug")),
+        (bugs, true) => format!("proved {}", count(bugs as u64, "new bug")),
+    };
+    let next = proven
+        .first()
+        .map(Group::main)
+        .map(|first| match options.unstored || first.replay.is_none() {
+            true => format!("Fix {}, and run this command again.", first.id),
+            false => format!(
+                "Fix {0}, and check the fix with `deadheat verify {1}{0}`.",
+                first.id, options.store
+            ),
+        });
+    let rest = Vec::from_iter(
+        [format!("{word}: deadheat {found}{depth}.")]
+            .into_iter()
+            .chain(next.or(further)),
+    );
+    Some((
+        details(stats, options.verbose),
+        crate::reading::printable(&rest.join(" ")),
+    ))
+}
+
+/// The verdict's word, how deep the search went, and how to go deeper.
+fn depth(stats: &Stats) -> (&'static str, String, Option<String>) {
+    let further = |step: &str| Some(format!("To search further, {step}."));
+    if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
+        return ("exhaustive", format!(" in all {}", executions.all()), None);
+    }
+    let schedules = count(stats.schedules.into(), "schedule");
+    match (stats.complete.get(), stats.effort) {
+        (true, _) if let Some(scenarios) = stats.scenarios => ("complete", format!(" in {}", scenarios.words()), None),
+        (true, Some(Effort::Quick)) => (
+            "complete",
+            " in the default schedule".into(),
+            further("leave out `--effort quick`"),
+        ),
+        (true, effort) => {
+            let step =
+                further("use `--effort thorough`").filter(|_| effort == Some(Effort::Normal) && stats.schedules > 1);
+            ("complete", format!(" and finished its search after {schedules}"), step)
+        }
+        (false, _) if stats.checked => (
+            "checked",
+            format!(" in the {schedules} that the price of the suite allows"),
+            further("pass `--require-complete` or a `--budget`"),
+        ),
+        (false, _) => {
+            let step = stats.remaining.first().map(|reason| verdict::next_step(*reason, stats));
+            (
+                "incomplete",
+                ", but did not finish its search".into(),
+                step.map(|step| format!("To go on, {step}.")),
+            )
+        }
+    }
+}
+
+fn details(stats: &Stats, verbose: bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    if verbose || !stats.exhaustive {
+        let price = stats
+            .price
+            .filter(|_| stats.checked)
+            .map(|price| format!("; {}", price.words()));
+        lines.push(format!(
+            "searched: {}{}",
+            verdict::coverage(stats, verbose),
+            price.unwrap_or_default()
+        ));
+    }
+    let disabled = crate::unproven::disabled_sentences(&stats.disabled);
+    lines.extend((!disabled.is_empty() && !stats.exhaustive).then(|| format!("note:{disabled}")));
+    let left = stats
+        .remaining
+        .iter()
+        .filter(|_| !stats.checked && !stats.complete.get());
+    lines.extend(left.map(|reason| {
+        format!(
+            "left: {}; {}",
+            verdict::left(&[*reason]),
+            verdict::next_step(*reason, stats)
+        )
+    }));
+    lines
+}

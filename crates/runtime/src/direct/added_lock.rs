@@ -1,0 +1,32 @@
+//! Enforces the advice to take a lock at a racing access.
+//!
+//! The access waits until no other thread holds the lock, and then has no scheduling point. That is what a critical section of its own
+//! would do, whatever kind of lock it is.
+
+use crate::base::settings;
+use crate::detect::clocks;
+use crate::sched::token;
+use crate::thread::{Thread, table};
+use deadheat_model::ThreadId;
+use deadheat_wire::extension::AddedLock;
+
+fn holds(t: &Thread, lock: u64) -> bool {
+    t.locks.borrow().iter().any(|held| held.1 == lock) || clocks::holds_word(t.id, lock)
+}
+
+/// Waits for the plan's lock before an access at this address. Returns false if there is none, or the thread holds it already.
+#[inline]
+pub fn take(thread: ThreadId, address: u64) -> bool {
+    let lock = match settings::plan().and_then(|plan| plan.extension.third.added_lock) {
+        None => return false,
+        Some(AddedLock::At(lock)) => lock,
+        Some(AddedLock::Beside(distance)) => address.wrapping_add_signed(distance),
+    };
+    if table::thread(thread).is_some_and(|t| holds(t, lock)) {
+        return false;
+    }
+    while table::threads().any(|t| holds(t, lock)) {
+        token::yield_spin(None);
+    }
+    true
+}
