@@ -18,6 +18,7 @@ mod waiters;
 mod window;
 
 pub use crate::outcome::shown::{Story, Swap};
+pub use crate::run::plans::walk;
 pub use story::averted;
 
 use crate::outcome::Outcome;
@@ -35,7 +36,7 @@ use crate::verdict::orders;
 use attempts::{Attempts, targets};
 use deadheat_model::Harm;
 use deadheat_wire::plan::{CyclePlace, Deviation, Plan, Switch, Targets};
-use deadheat_wire::record::Meeting;
+use deadheat_wire::record::{Meeting, Step};
 use story::{of_meeting, of_switch};
 
 /// Threads to which a switch is tried instead.
@@ -141,6 +142,8 @@ pub struct Minimiser<'a> {
     pub averts: bool,
     /// What harms.
     pub harm: &'a (dyn Fn(&Outcome) -> Option<Harm> + Sync),
+    /// Whether a step of a run's process only serves to run the code under test.
+    pub is_harness: &'a (dyn Fn(&Run, usize, &Step) -> bool + Sync),
 }
 
 impl Minimiser<'_> {
@@ -191,7 +194,13 @@ impl Minimiser<'_> {
             kept = vec![one];
         }
         while self.detour(&mut attempts, &mut kept)? {}
-        self.told(&mut attempts, &kept)
+        let minimal = self.told(&mut attempts, &kept)?;
+        if let Some(failing) = minimal.as_ref().filter(|minimal| minimal.meeting.is_none())
+            && self.leave_harness(&mut attempts, &mut kept, failing)?
+        {
+            return Ok(self.told(&mut attempts, &kept)?.or(minimal));
+        }
+        Ok(minimal)
     }
 
     /// Of few switches, leaves out two that only make up for each other, or joins two in a row; whether there were such.
@@ -450,12 +459,12 @@ impl Minimiser<'_> {
             let Some(outcome) = self.clean(&other) else { continue };
             let process = traced.records.processes.iter().position(|p| p.name == needed.process);
             let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
-            story.swap = of_switch(&story, needed, outcome);
+            story.swap = of_switch(&story, needed, outcome, &|step| (self.is_harness)(traced, story.process, step));
             let is_better = minimal.story.swap.is_none() || rank(&story) > rank(&minimal.story);
             let is_final = rank(&story).0;
             if is_better && story.is_unserialisable() {
                 story.window = self.window(&attempts.plan, kept, n, &story)?;
-                story.fails_later = self.fails_later(attempts, kept, n)?;
+                story.fails_later = self.fails_later(attempts, kept, n)? || self.fails_if_atomic(attempts, &story)?;
             }
             if is_better {
                 minimal.story = story;

@@ -179,9 +179,9 @@ fn an_interrupt_leaves_the_other_inputs_out_and_says_so() {
     let pid = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("a signal");
     let out = text(&child.wait_with_output().expect("the tool ends"));
-    let line = last_line(&out);
+    assert!(last_line(&out).starts_with("incomplete: "), "{out}");
     assert!(
-        line.contains("2 inputs not hunted") && line.contains("interrupt"),
+        out.contains("left: 2 inputs not hunted") && out.contains("left: what the interrupt"),
         "{out}"
     );
 }

@@ -153,7 +153,7 @@ fn assertions_of_a_prebuilt_framework_order_nothing() {
 }
 
 #[test]
-fn the_last_line_names_what_turned_a_search_off() {
+fn the_summary_names_what_turned_a_search_off() {
     let source = "#define _GNU_SOURCE\n#include <pthread.h>\n#include <stdio.h>\nint flag;\n\
         static void *set(void *p) { __atomic_store_n(&flag, 1, __ATOMIC_RELAXED); return p; }\n\
         int main(void) { fclose(fopencookie(0, \"w\", (cookie_io_functions_t){0}));\n\
@@ -161,6 +161,7 @@ fn the_last_line_names_what_turned_a_search_off() {
     let place = Place::new("disabled");
     place.build("cookie", source);
     let (status, output) = place.run(&["hunt", "-q", "--", "./cookie"]);
-    let end = "Unordered proofs were off because of fopencookie. Stale reads were off because of fopencookie.\n";
-    assert!(status == 0 && output.ends_with(end), "{output}");
+    let end =
+        "Unordered proofs were off because of fopencookie. Stale reads were off because of fopencookie.\ncomplete: ";
+    assert!(status == 0 && output.contains(end), "{output}");
 }

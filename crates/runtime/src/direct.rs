@@ -1,6 +1,7 @@
 //! Directed runs: targets, meetings, unordered pairs and freed blocks.
 
 mod added_lock;
+mod atomic_region;
 pub mod event_trace;
 pub mod freed_accesses;
 pub mod meeting;

@@ -27,6 +27,17 @@ pub const NEVER: u64 = u64::MAX;
 /// Start routine of a thread.
 pub type StartRoutine = extern "C" fn(*mut c_void) -> *mut c_void;
 
+/// Where a thread is, relative to an atomic region.
+#[derive(Clone, Copy)]
+pub enum InRegion {
+    /// It is outside.
+    Outside,
+    /// It has come to the first operation, before which it may still be preempted.
+    Entering,
+    /// It is inside, for this many more operations.
+    Inside(u32),
+}
+
 /// What the scheduler knows of a thread. Other threads change it while this one waits, so it consists of cells.
 pub struct Thread {
     /// Number.
@@ -98,6 +109,8 @@ pub struct Thread {
     pub rounds: Cell<u32>,
     /// Above zero: keeps the token at mere scheduling points (inside the loader, inside handlers of ours).
     pub keep: Cell<u32>,
+    /// Its place in the atomic region of the plan.
+    pub region: Cell<InRegion>,
     /// Its accesses are ignored, since the lock that protects them is not watched.
     pub is_hidden: Cell<bool>,
     /// It is inside the real allocator.
@@ -209,6 +222,7 @@ impl Thread {
             joining: Cell::new(false),
             rounds: Cell::new(0),
             keep: Cell::new(0),
+            region: Cell::new(InRegion::Outside),
             is_hidden: Cell::new(false),
             allocates: Cell::new(false),
             ignores: Cell::new([0; 2]),

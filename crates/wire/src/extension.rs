@@ -52,6 +52,19 @@ pub struct Third {
     pub wakes_when_stuck: Option<deadheat_model::ThreadId>,
     /// Each access at a target behaves as if it were made under this lock.
     pub added_lock: Option<AddedLock>,
+    /// No thread is preempted in this region. The run must be traced.
+    pub atomic_region: Option<AtomicRegion>,
+}
+
+/// What a thread does from one operation to another. Each is named by a [key](crate::weak::AtomicOperation::keys) of its stack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AtomicRegion {
+    /// The first operation.
+    pub from: u64,
+    /// The last operation.
+    pub to: u64,
+    /// A thread that takes another path leaves the region after this many operations.
+    pub max_steps: u32,
 }
 
 /// Where a lock is that the program does not take by itself.

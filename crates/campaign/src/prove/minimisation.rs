@@ -10,14 +10,13 @@ use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Case, Run, RunError};
 use deadheat_model::{Evidence, Harm, HarmKind, SiteId};
 use deadheat_planner::Scope;
-use deadheat_wire::plan::{Plan, Policy};
+use deadheat_wire::plan::Plan;
 
 /// The minimiser makes up to this multiple of its runs where many preemptions remain. A finding without a failure begins with that much fewer.
 const EXTENSIONS: u32 = 4;
 
-/// The random schedules that look for a run to compare a failure with, and their probabilities of a switch in 1/1024.
+/// The random schedules that look for a run to compare a failure with.
 const WALKS: u32 = 16;
-const WALK_SWITCHES: [u32; 3] = [300, 100, 30];
 
 /// A finding to be minimised.
 pub struct Task<'a> {
@@ -131,9 +130,8 @@ fn best_walk(
     wanted: impl Fn(&Run) -> bool,
 ) -> Result<Option<(Plan, Run)>, RunError> {
     let mut walks = Vec::new();
-    for seed in (0..WALKS.min(minimiser.runs).into()).take_while(|_| !(minimiser.stop)()) {
-        let policy = Policy::Random { seed, switch: WALK_SWITCHES[seed as usize % WALK_SWITCHES.len()] };
-        let plan = Plan { policy, ..plan.clone() };
+    for seed in (0..WALKS.min(minimiser.runs)).take_while(|_| !(minimiser.stop)()) {
+        let plan = minimise::walk(plan, seed);
         let run = minimiser.executor.run(&plan)?;
         walks.extend(wanted(&run).then_some((plan, run)));
     }

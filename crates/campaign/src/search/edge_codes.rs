@@ -6,10 +6,11 @@ use crate::program::context::Context;
 use crate::program::footprint::Footprints;
 use crate::program::hash::Fnv;
 use crate::program::site_index::SiteIndex;
-use deadheat_confirm::Records;
+use deadheat_confirm::{Records, Run};
 use deadheat_model::Known;
 use deadheat_planner::{EdgeCode, Origin};
 use deadheat_report::finding::Frame;
+use deadheat_wire::record::Step;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -82,6 +83,15 @@ fn origin(frames: &[Frame]) -> Origin {
         () if frames.iter().any(is_runtime) => Origin::Runtime,
         () => Origin::Library,
     }
+}
+
+/// Whether a step of a run's process is the work of a test harness or of a standard library for itself, and so explains no failure.
+pub fn is_harness(sites: &SiteIndex, run: &Run, process: usize, step: &Step) -> bool {
+    let context = Context::of(&run.records, process);
+    let frames = Names::new(sites).of(&context).stack(&step.stack, step.access.is_some());
+    let innermost = frames.iter().find(|frame| !Known::AtomicWrapper.is_in(&frame.file));
+    let is_private = innermost.is_some_and(|frame| Known::RustPrivate.is_in(&frame.file) || is_framework(frame));
+    is_private || is_scaffolding(&frames) || !frames.is_empty() && frames.iter().all(is_system)
 }
 
 /// Whether the operation only serves to run the code under test: a harness, a thread or an async runtime starts or ends.

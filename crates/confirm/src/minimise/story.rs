@@ -7,6 +7,9 @@ use deadheat_model::ThreadId;
 use deadheat_wire::plan::Deviation;
 use deadheat_wire::record::{Meeting, Step};
 
+/// The steps that are searched for one that is not a test harness's.
+const MAX_HELD_BACK: usize = 64;
+
 /// The two events whose order in `averting`, a minimised run that ends well, keeps it from ending as `failing` does, in
 /// the order that they have there.
 pub fn averted(failing: &Story, averting: &Minimal) -> Option<Swap> {
@@ -45,7 +48,12 @@ pub(super) fn of_meeting(steps: &[Step], meeting: &Meeting, outcome: Outcome) ->
 }
 
 /// What the thread that lost the turn was about to do, and what another did first.
-pub(super) fn of_switch(story: &Story, needed: &Deviation, outcome: Outcome) -> Option<Swap> {
+pub(super) fn of_switch(
+    story: &Story,
+    needed: &Deviation,
+    outcome: Outcome,
+    is_harness: &dyn Fn(&Step) -> bool,
+) -> Option<Swap> {
     let turns: Vec<Deviation> = deviations(&story.switches);
     // The turn may have gone to another thread than the one that is named.
     let at_point = |d: &Deviation| (d.process, d.of, d.point, d.waits);
@@ -67,9 +75,19 @@ pub(super) fn of_switch(story: &Story, needed: &Deviation, outcome: Outcome) -> 
             .enumerate()
             .filter(|(_, s)| s.step > step && s.thread != needed.of)
     };
+    if is_harness(pending) {
+        // The preemption has also held back the thread's further steps.
+        let further = story.steps.iter().enumerate().skip(second).filter(|(_, s)| own(s)).take(MAX_HELD_BACK);
+        return further.filter(|(_, s)| !is_harness(s)).find_map(|(second, held_back)| {
+            let mut earlier = later().take_while(|(at, _)| *at < second);
+            let first = earlier.find(|(_, s)| at_one_object(s, held_back))?.0;
+            let outcome = outcome.clone();
+            Some(Swap { first, second, outcome })
+        });
+    }
     let first = later()
         .find(|(_, s)| at_one_object(s, pending))
-        .or_else(|| later().next())?
+        .or_else(|| later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s)))?
         .0;
     Some(Swap { first, second, outcome })
 }

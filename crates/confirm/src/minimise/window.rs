@@ -3,17 +3,23 @@
 //! A thread that uses an object twice may be preempted in between without those two uses being the fault: the other thread may
 //! get there only because of something that the first did later, to another object.
 
-use super::Minimiser;
 use super::attempts::Attempts;
+use super::{DECISIVE, Minimal, Minimiser};
 use crate::outcome::shown::{Story, Window, at_one_object};
 use crate::run::RunError;
-use crate::run::plans::with;
-use deadheat_wire::plan::{Deviation, Plan};
+use crate::run::plans::{walk, with};
+use deadheat_wire::extension::AtomicRegion;
+use deadheat_wire::plan::{Deviation, Plan, Switch};
+use deadheat_wire::weak::AtomicOperation;
 
 /// The scheduling points by which the preemption is moved at most, with one run each.
 const MAX_POINTS: u64 = 8;
 /// The points by which it is delayed: enough to pass a short critical section.
 const LATER_POINTS: u64 = 3;
+/// The most random schedules that look for the failure while the window is closed.
+const SEARCH_RUNS: u32 = 24;
+/// The most points by which a preemption is moved out of a test harness.
+const HARNESS_POINTS: u32 = 48;
 
 impl Minimiser<'_> {
     /// Whether the run still fails if the preemption `kept[needed]` comes after the operation that it interrupts.
@@ -31,6 +37,59 @@ impl Minimiser<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// Whether a search finds the failure although no thread is preempted between the two uses of the story's object.
+    pub(super) fn fails_if_atomic(&self, attempts: &Attempts<'_>, story: &Story) -> Result<bool, RunError> {
+        let mut plan = Plan {
+            trace: true,
+            ..attempts.plan.clone()
+        };
+        plan.extension.third.atomic_region = region(story);
+        for seed in (0..SEARCH_RUNS.min(self.runs)).take_while(|_| !(self.stop)()) {
+            if attempts.showing.by(&self.executor.run(&walk(&plan, seed))?) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Delays a preemption that precedes a step of the test harness, for as long as the run still fails. Returns whether it has moved.
+    pub(super) fn leave_harness(
+        &self,
+        attempts: &mut Attempts<'_>,
+        kept: &mut [Deviation],
+        minimal: &Minimal,
+    ) -> Result<bool, RunError> {
+        let story = &minimal.story;
+        let is_in_harness = |own: &Deviation| {
+            let is_own =
+                |at: &&Switch| at.preempts && (at.process, at.of, at.point) == (own.process, own.of, own.point);
+            let step = story.switches.iter().find(is_own).map_or(u64::MAX, |at| at.step);
+            let pending = story
+                .steps
+                .iter()
+                .find(|next| next.thread == own.of && next.step >= step);
+            pending.is_some_and(|pending| (self.is_harness)(&minimal.run, story.process, pending))
+        };
+        let Some(at) = kept
+            .iter()
+            .rev()
+            .take(DECISIVE)
+            .position(is_in_harness)
+            .map(|back| kept.len() - 1 - back)
+        else {
+            return Ok(false);
+        };
+        let (first, mut moved) = (kept[at].point, kept.to_vec());
+        for _ in (0..HARNESS_POINTS.min(self.runs)).take_while(|_| !(self.stop)()) {
+            moved[at].point += 1;
+            if attempts.run(&moved)?.is_none() {
+                break;
+            }
+            kept[at] = moved[at];
+        }
+        Ok(kept[at].point > first)
     }
 
     /// The window of the preemption `kept[needed]`, if it opens at another object than that of the story's swap.
@@ -79,4 +138,29 @@ fn opened_at(story: &Story, step: u64) -> Option<Window> {
     let observes = (opens..resumed.unwrap_or(steps.len()))
         .find(|at| steps[*at].thread == observer && at_one_object(&steps[*at], &steps[opens]))?;
     Some(Window { opens, observes })
+}
+
+/// The region from the previous use of the object to the swap's second step, whoever calls the function that has both.
+fn region(story: &Story) -> Option<AtomicRegion> {
+    let (second, steps) = (story.swap.as_ref()?.second, &story.steps);
+    let to = &steps[second];
+    let mut own = steps[..second]
+        .iter()
+        .rev()
+        .filter(|step| step.thread == to.thread)
+        .zip(1..);
+    let (from, distance) = own.find(|(step, _)| at_one_object(step, to))?;
+    let callers = from
+        .stack
+        .iter()
+        .rev()
+        .zip(to.stack.iter().rev())
+        .take_while(|(a, b)| a == b)
+        .count();
+    let key = |stack: &[u64]| AtomicOperation::keys(stack).take((stack.len() - callers).max(1)).last();
+    Some(AtomicRegion {
+        from: key(&from.stack)?,
+        to: key(&to.stack)?,
+        max_steps: 2 * distance,
+    })
 }

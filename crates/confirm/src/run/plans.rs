@@ -70,3 +70,15 @@ pub(crate) fn deviation(switch: &Switch) -> Deviation {
         timeout: switch.timeout,
     }
 }
+
+/// The plan with a random schedule. Its probability of a switch varies with the seed.
+pub fn walk(plan: &Plan, seed: u32) -> Plan {
+    let switch = [300, 100, 30][seed as usize % 3];
+    Plan {
+        policy: Policy::Random {
+            seed: seed.into(),
+            switch,
+        },
+        ..plan.clone()
+    }
+}

@@ -38,7 +38,7 @@ impl Judge<'_> {
                 plan
             });
             if self.all_pass(pair, with_lock)? {
-                let (thread, lock, unlock) = (lacking.access.thread, lock.clone(), None);
+                let (thread, lock, unlock) = (lacking.access.thread, *lock, None);
                 return Ok(Some(LockRemedy { thread, lock, unlock }));
             }
         }

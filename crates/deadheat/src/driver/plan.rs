@@ -379,6 +379,8 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
     if plan.instruments && line.frontend != Frontend::Pass {
         plan.ours.extend(line.frontend.options(parts));
     } else if plan.instruments {
+        // A tail call would remove its caller from the stacks in a report. ThreadSanitizer's builds have none either.
+        plan.ours.push("-fno-optimize-sibling-calls".into());
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(&parts.pass);
         plan.ours.push(plugin);

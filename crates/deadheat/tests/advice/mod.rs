@@ -4,14 +4,14 @@ use crate::programs::Place;
 
 /// The text of a default hunt in one of the programs here.
 macro_rules! report {
-    ($file:literal) => {{
+    ($file:literal $(, $flag:literal)*) => {{
         let place = Place::new(concat!("advice-", $file));
         let (compiler, standard) = if $file.ends_with(".c") {
             ("cc", "-std=gnu11")
         } else {
             ("c++", "-std=c++20")
         };
-        let program = place.build_with(compiler, $file, include_str!($file), &["-O1", "-w", standard]);
+        let program = place.build_with(compiler, $file, include_str!($file), &["-O1", "-w", standard $(, $flag)*]);
         let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--", program.to_str().unwrap()]);
         report.replace(concat!($file, ":"), "line ")
     }};
@@ -137,4 +137,21 @@ fn the_last_line_leads_to_commands_that_find_the_store_of_a_suite() {
     assert_has(&run(&["report", "f1"]).1, &["F1 real data race", "95 % confidence"]);
     assert_has(&run(&["report", "F9"]).1, &["there is no finding F9"]);
     assert_eq!([run(&["replay", "F1"]).0, run(&["verify", "F1"]).0], [0, 1]);
+}
+
+#[test]
+fn closing_a_window_is_recommended_only_if_the_failure_is_then_gone() {
+    let report = report!("two_windows.c", "-DONE_WINDOW");
+    assert_has(
+        &advice(&report).concat(),
+        &["between line 9", "and line 10", "(tested)"],
+    );
+    let report = report!("two_windows.c");
+    assert_has(&report, &["harmful atomicity violation"]);
+    assert!(advice(&report).is_empty(), "{report}");
+}
+
+#[test]
+fn a_tail_call_keeps_its_caller_in_the_stack() {
+    assert_has(&report!("tail_call.c", "-O2"), &["count_without_lock at line 7"]);
 }

@@ -26,23 +26,21 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         ));
     }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
-    // A failure is attributed to a race only if the other order passes, so that order was enforced by a run.
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
-    if let Some((text, end)) = lifetime(first, second) {
-        return Hint::new(text, early == Some(end));
+    if let Some(text) = lifetime(first, second) {
+        return untested(text);
     }
     let pairs = [(first, second), (second, first)];
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
         return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
     }
     let is_direct = first.is_direct() && second.is_direct();
-    let is_tested = failing.is_some();
     if let Some([read, write]) = split_update(finding, others).filter(|_| is_direct) {
         let text = format!(
             "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
              mutex across both, or use one atomic read-modify-write"
         );
-        return Hint::new(text, is_tested);
+        return untested(text);
     }
     if let Some(early) = early.filter(|_| is_direct && failing.is_some_and(|order| !order.torn)) {
         let late = if early == first { second } else { first };
@@ -56,7 +54,7 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             "the other access is atomic; make the one at {} atomic too",
             place(plain)
         );
-        return Hint::new(text, is_tested);
+        return untested(text);
     }
     let remedy = match is_direct {
         true if pairs.iter().any(|(one, _)| one.kind == AccessKind::ReadWrite) => {
@@ -66,7 +64,7 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         false => "hold one mutex around both calls",
     };
     let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
-    Hint::new(text, is_tested && is_direct)
+    untested(text)
 }
 
 /// The places of a read and a later write of one variable, in one function or in two that it calls.
@@ -98,32 +96,32 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     })
 }
 
-/// The remedy of a race with the end or the start of an object's life, and the access that must come second.
-fn lifetime<'a>(first: &'a Access, second: &'a Access) -> Option<(String, &'a Access)> {
+/// The remedy of a race with the end or the start of an object's life.
+fn lifetime(first: &Access, second: &Access) -> Option<String> {
     let pairs = [(first, second), (second, first)];
     if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
         let (used, freed) = (place(used), place(end));
         let text = format!(
             "the access at {used} must be over before {freed} frees the memory; wait for it, or share ownership"
         );
-        return Some((text, end));
+        return Some(text);
     }
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
-    if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
+    if let Some((_, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
         let text = format!(
             "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
             place(used)
         );
-        return Some((text, end));
+        return Some(text);
     }
-    let (end, used) = pairs
+    let (_, used) = pairs
         .iter()
         .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
     let text = format!(
         "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
         place(used)
     );
-    Some((text, end))
+    Some(text)
 }
 
 /// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.

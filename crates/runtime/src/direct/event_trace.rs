@@ -2,7 +2,7 @@
 
 use crate::base::held::{Held, Shared};
 use crate::base::settings;
-use crate::direct::{meeting, step_details};
+use crate::direct::{atomic_region, meeting, step_details};
 use crate::memory;
 use crate::os::family;
 use crate::sched::stuck;
@@ -150,6 +150,11 @@ fn push(
     meeting::stop_if(|at| at == StopAt::Step(family::name(), t.id, step));
     let trace = &*TRACE;
     trace.count.update(|old| old + 1);
+    if let Some(region) = settings::plan().and_then(|plan| plan.extension.third.atomic_region)
+        && kind != StepKind::Waits
+    {
+        atomic_region::comes(t, region, &stack(t));
+    }
     if trace.count.get() > if is_compared() { MOST_COMPARED } else { MOST } {
         return;
     }
@@ -163,9 +168,7 @@ fn push(
         stack: Default::default(),
     };
     if !is_compared() {
-        event.stack = stuck::stack(t);
-        // The frames of a thread that ends are dead, and may hold the runtime's pointers.
-        event.stack.retain(|address| !crate::base::region::contains(*address));
+        event.stack = stack(t);
         step_details::begin(t, trace.count.get() as u32 - 1, access, &event.stack);
         event.stack.truncate(FRAMES);
         memory::tell(object.map(|(_, object)| object));
@@ -177,6 +180,13 @@ fn push(
     if trace.steps.borrow().len() == CHUNK {
         flush();
     }
+}
+
+fn stack(t: &Thread) -> Vec<u64> {
+    let mut stack = stuck::stack(t);
+    // The frames of a thread that ends are dead, and may hold the runtime's pointers.
+    stack.retain(|address| !crate::base::region::contains(*address));
+    stack
 }
 
 fn flush() {

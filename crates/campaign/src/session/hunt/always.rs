@@ -6,6 +6,7 @@ use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation;
+use crate::search::edge_codes::is_harness;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Case, Outcome};
@@ -77,6 +78,7 @@ impl Subject<'_> {
             runs: 0,
             stop: &|| stage.stopped(),
             averts: false,
+            is_harness: &|run, process, step| is_harness(&phase.sites, run, process, step),
             harm: &|_| None,
         };
         let Some(good) = passing else {

@@ -4,6 +4,7 @@ use super::findings::Findings;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation::{self, Task, TaskKey};
+use crate::search::edge_codes::is_harness;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{Case, Run};
 use deadheat_planner::Allowance;
@@ -55,6 +56,7 @@ impl Findings {
             runs: 0,
             stop: &|| executor.stopped(),
             averts: false,
+            is_harness: &|run, process, step| is_harness(&phase.sites, run, process, step),
             harm: &|outcome| baseline.harm(outcome),
         };
         match minimisation::minimise(

@@ -70,6 +70,7 @@ impl Findings {
                 runs: allowance.at_most(MINIMISING_RUNS / 2),
                 stop: &subject.stopper(),
                 averts: false,
+                is_harness: &|_, _, _| false,
                 harm: &|outcome| baseline.harm(outcome),
             };
             let shortest = subject.or_note(minimiser.shortest_stall(subject.judge(), failure));

@@ -1,0 +1,25 @@
+//! Tests the advice to make two operations one atomic step, by not preempting a thread between them.
+
+use crate::thread::{InRegion, Thread};
+use deadheat_wire::extension::AtomicRegion;
+use deadheat_wire::weak::AtomicOperation;
+
+/// A thread comes to an operation with this stack.
+pub fn comes(thread: &Thread, region: AtomicRegion, stack: &[u64]) {
+    let is_at = |key: u64| AtomicOperation::keys(stack).any(|own| own == key);
+    let left = match thread.region.get() {
+        InRegion::Outside => 0,
+        InRegion::Entering => region.max_steps,
+        InRegion::Inside(left) => {
+            thread.keep.update(|depth| depth - 1);
+            left
+        }
+    };
+    thread.keep.update(|depth| depth + u32::from(left > 0));
+    thread.region.set(match left {
+        0 if is_at(region.from) => InRegion::Entering,
+        0 => InRegion::Outside,
+        _ if is_at(region.to) => InRegion::Inside(0),
+        _ => InRegion::Inside(left - 1),
+    });
+}
