@@ -38,8 +38,12 @@ pub struct Channel {
     pub read: u64,
     /// Whether both are atomic.
     pub is_atomic: bool,
-    /// The caller's number of the read's stack, or of the write's if that is atomic and does not release.
-    pub stack: u32,
+    /// The caller's number of the write's stack, if that is atomic and does not release.
+    pub relaxed_write: Option<u32>,
+    /// The caller's number of the read's stack.
+    pub read_stack: u32,
+    /// Whether the read acquires.
+    pub acquires: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -84,7 +88,7 @@ impl Channels {
     }
 
     /// Notes a read, after it has acquired what it acquires.
-    pub fn read(&mut self, hb: &HappensBefore, end: End, stack: impl FnOnce() -> u32) {
+    pub fn read(&mut self, hb: &HappensBefore, end: End, acquires: bool, stack: impl FnOnce() -> u32) {
         let Some(&Some(write)) = self.writes.get(slot(end.granule)) else {
             return;
         };
@@ -105,7 +109,9 @@ impl Channels {
                 write: write.end.site,
                 read: end.site,
                 is_atomic: write.end.is_atomic && end.is_atomic,
-                stack: write.stack.unwrap_or_else(stack),
+                relaxed_write: write.stack,
+                read_stack: stack(),
+                acquires,
             },
         };
         if reads.len() == READS {

@@ -197,6 +197,25 @@ pub struct Channel {
     pub race: Option<String>,
     /// The stack of the read, or of the write if that is atomic and does not release.
     pub stack: Vec<Frame>,
+    /// Both operations, if they are atomic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub atomics: Option<ChannelAtomics>,
+}
+
+/// An atomic store, and a load that reads from it and does not synchronise with it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct ChannelAtomics {
+    /// The stack of the store or update. It lacks its callers if it releases.
+    pub store: Vec<Frame>,
+    /// The stack of the load or update.
+    pub load: Vec<Frame>,
+    /// Whether the store releases.
+    pub releases: bool,
+    /// Whether the load acquires.
+    pub acquires: bool,
+    /// Whether the run has passed no other atomic value between the two accesses.
+    pub is_only: bool,
 }
 
 /// An input that an exploration chose.

@@ -10,7 +10,7 @@ use crate::finding::{Event, Finding, Frame, Lock, Waiting};
 use crate::frame::user_frame;
 use crate::text::who;
 use crate::{reading, words};
-use deadheat_model::{Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
+use deadheat_model::{FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -111,6 +111,10 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
             "{other} continues at {observes} as soon as {thread} has passed {opens}, but it needs {thread} to have passed {late}"
         ))];
     }
+    let atomics = finding.channel.as_ref().and_then(|channel| channel.atomics.as_ref());
+    if let Some(hint) = atomics.and_then(race::weak_ordering) {
+        return vec![hint];
+    }
     let locking = match &finding.accesses[..] {
         [first, second] if finding.verdict > Verdict::Suspected => race::locking(finding, first, second, others),
         _ => None,
@@ -127,11 +131,7 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
             .or_else(|| order(finding)),
         _ => atomicity(finding).or_else(|| freed(finding)).or_else(|| order(finding)),
     };
-    // Accesses that never met may be kept apart by a flag whose ordering is too weak.
-    let is_apart = finding.evidence == Some(Evidence::Unordered) && finding.accesses.iter().all(|a| a.locks.is_empty());
-    let flag = is_apart
-        .then(|| untested("if one thread waits for an atomic flag, store that with release and load it with acquire"));
-    locking.into_iter().chain(hint).chain(flag).collect()
+    locking.into_iter().chain(hint).collect()
 }
 
 fn deadlock(finding: &Finding) -> Option<String> {

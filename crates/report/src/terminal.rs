@@ -21,7 +21,7 @@ use crate::source::Sources;
 use crate::{reading, story, words};
 use crate::aliases::Aliases;
 use crate::marks;
-use deadheat_model::FindingKind;
+use deadheat_model::{FindingKind, Verdict};
 use details::Details;
 use std::fmt::Write;
 use style::{BOLD, colour, paint};
@@ -36,7 +36,10 @@ pub fn text(report: &Report, options: &Options) -> String {
     let (brief, shown): (Vec<_>, Vec<_>) = cause::for_reading(&shown(report, options))
         .into_iter()
         .partition(|group| timing::is_brief(group.main(), options));
-    for one in &shown {
+    // Suspected races are often the consequences of a proven bug, so beside one they get only their line in the summary.
+    let is_proven = |group: &Group<'_>| group.main().counts_as() > Verdict::Suspected;
+    let is_all_in_full = options.verbose || options.suspected || !shown.iter().any(is_proven);
+    for one in shown.iter().filter(|group| is_all_in_full || is_proven(group)) {
         out += &group(one, options, &mut sources);
         out.push('\n');
     }

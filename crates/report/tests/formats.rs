@@ -296,3 +296,14 @@ fn counters_of_internal_limits_are_one_note_without_verbose() {
         assert_eq!(text.contains("7 records") && text.contains("9 calls"), verbose, "{text}");
     }
 }
+
+#[test]
+fn an_unproven_race_has_only_one_line_beside_a_proven_bug() {
+    let mut report = sample::report();
+    let suspected = report.findings.iter_mut().find(|f| f.verdict == Verdict::Suspected);
+    suspected.unwrap().unproven = Some(deadheat_report::unproven::Unproven::NotShown);
+    let text = write(&report, Format::Human, &Options::default());
+    assert!(text.contains("F1  suspected") && !text.contains("not proven"), "{text}");
+    report.findings.retain(|f| f.verdict == Verdict::Suspected);
+    assert!(write(&report, Format::Human, &Options::default()).contains("not proven"));
+}

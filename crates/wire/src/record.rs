@@ -147,8 +147,14 @@ pub struct Channel {
     pub ends: (SiteId, SiteId),
     /// Whether both are atomic.
     pub is_atomic: bool,
-    /// The stack of the read, or of the write if that is atomic and does not release.
-    pub stack: Stack,
+    /// The stacks of the write and the read. Only a relaxed atomic write has its callers.
+    pub stacks: (Stack, Stack),
+    /// Whether the write is atomic and does not release.
+    pub is_write_relaxed: bool,
+    /// Whether the read acquires.
+    pub acquires: bool,
+    /// Whether the second thread has read no other atomic that the first wrote after its access.
+    pub is_only: bool,
 }
 
 /// A program that a run starts.

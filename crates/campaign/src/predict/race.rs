@@ -8,7 +8,7 @@ use crate::program::context::Context;
 use deadheat_confirm::candidate::{Settled, Shown};
 use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_model::FindingKind;
-use deadheat_report::finding::{Access, Channel, Finding, HandOff, LockRemedy, Order, value};
+use deadheat_report::finding::{Access, Channel, ChannelAtomics, Finding, HandOff, LockRemedy, Order, value};
 use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
@@ -61,9 +61,17 @@ impl Names<'_> {
         let mut described = self.of(&candidate.context);
         let statement = |site| described.sites.statement(site);
         let (write, read) = (statement(channel.ends.0)?, statement(channel.ends.1)?);
+        let [store, load] = [&channel.stacks.0, &channel.stacks.1].map(|stack| described.stack(stack, true));
         Some(Channel {
             race: (!channel.is_atomic).then(|| fingerprint(write, read)),
-            stack: described.stack(&channel.stack, true),
+            stack: if channel.is_write_relaxed { &store } else { &load }.clone(),
+            atomics: channel.is_atomic.then_some(ChannelAtomics {
+                store,
+                load,
+                releases: !channel.is_write_relaxed,
+                acquires: channel.acquires,
+                is_only: channel.is_only,
+            }),
         })
     }
 

@@ -380,7 +380,8 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
         plan.ours.extend(line.frontend.options(parts));
     } else if plan.instruments {
         // A tail call would remove its caller from the stacks in a report. ThreadSanitizer's builds have none either.
-        plan.ours.push("-fno-optimize-sibling-calls".into());
+        let keeps_tail_calls = line.options().any(|option| option == "-foptimize-sibling-calls");
+        plan.ours.extend((!keeps_tail_calls).then(|| "-fno-optimize-sibling-calls".into()));
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(&parts.pass);
         plan.ours.push(plugin);

@@ -155,3 +155,15 @@ fn closing_a_window_is_recommended_only_if_the_failure_is_then_gone() {
 fn a_tail_call_keeps_its_caller_in_the_stack() {
     assert_has(&report!("tail_call.c", "-O2"), &["count_without_lock at line 7"]);
 }
+
+#[test]
+fn a_race_by_a_weak_ordering_shows_the_store_and_the_load() {
+    let report = report!("relaxed_pointer.c");
+    let [advice] = advice(&report)[..] else {
+        panic!("{report}")
+    };
+    assert_has(
+        advice,
+        &["store at line 14", "load at line 22", "; make the load acquire"],
+    );
+}

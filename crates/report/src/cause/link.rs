@@ -255,6 +255,7 @@ impl<'a> Race<'a> {
         let mut changes = failure.weak_memory.iter().flat_map(|weak| &weak.strengthening);
         changes.any(|change| {
             Channel {
+                atomics: None,
                 race: None,
                 stack: change.operation.stack.clone(),
             }

@@ -2,10 +2,10 @@
 
 use super::{Hint, observed, tested, untested};
 use crate::call::Call;
-use crate::finding::{Access, Finding, Frame, Lock, LockRemedy};
+use crate::finding::{Access, ChannelAtomics, Finding, Frame, Lock, LockRemedy};
 use crate::frame::is_same_place;
 use crate::text::who;
-use crate::{dependency, words};
+use crate::{dependency, weak, words};
 use deadheat_model::AccessKind;
 use std::collections::BTreeSet;
 
@@ -65,6 +65,28 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     };
     let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
     untested(text)
+}
+
+/// The remedy of a race whose accesses never meet, because the second waits for an atomic that does not order them.
+pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
+    let at = |stack| {
+        weak::statement(stack)
+            .filter(|frame| !frame.of_system())
+            .map(Frame::place)
+    };
+    let (store, load) = (at(&atomics.store), at(&atomics.load)?);
+    let change = match (atomics.releases, atomics.acquires, &store) {
+        (false, false, Some(_)) => "make the store release and the load acquire",
+        (false, true, Some(_)) => "make the store release",
+        (true, false, _) => "make the load acquire",
+        _ => return None,
+    };
+    let store = store.map_or("a release store".into(), |place| format!("the atomic store at {place}"));
+    let text = format!("the data passes from {store} to the atomic load at {load}, which do not synchronise");
+    Some(match atomics.is_only {
+        true => untested(format!("{text}; {change}")),
+        false => observed(text),
+    })
 }
 
 /// The places of a read and a later write of one variable, in one function or in two that it calls.

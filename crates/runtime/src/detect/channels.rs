@@ -5,7 +5,7 @@ use crate::base::report;
 use crate::detect::clocks;
 use crate::memory::stacks;
 use deadheat_detect::{Channels, End, StatementPair};
-use deadheat_model::SiteId;
+use deadheat_model::{MemoryOrder, SiteId};
 use deadheat_wire::record::{Channel, Record};
 
 static CHANNELS: Held<Option<Channels>> = Held::new(None);
@@ -20,16 +20,16 @@ pub fn time() -> u64 {
     CHANNELS.borrow().as_ref().map_or(0, Channels::time)
 }
 
-/// The running thread makes an access. `is_relaxed_write` says that it is an atomic write that does not release.
-pub fn access(end: End, reads: bool, writes: bool, is_relaxed_write: bool, stack: impl Fn() -> u32 + Copy) {
+/// The running thread makes an access, which has an ordering if it is atomic.
+pub fn access(end: End, reads: bool, writes: bool, order: Option<MemoryOrder>, stack: impl Fn() -> u32 + Copy) {
     let (Some(channels), Some(clocks)) = (&mut *CHANNELS.borrow_mut(), clocks::clocks()) else {
         return;
     };
     if reads {
-        channels.read(&clocks, end, stack);
+        channels.read(&clocks, end, order.is_some_and(MemoryOrder::acquires), stack);
     }
     if writes {
-        channels.write(&clocks, end, is_relaxed_write.then(stack));
+        channels.write(&clocks, end, order.is_some_and(|order| !order.releases()).then(stack));
     }
 }
 
@@ -37,13 +37,21 @@ pub fn access(end: End, reads: bool, writes: bool, is_relaxed_write: bool, stack
 pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteId) {
     let Some(channels) = &*CHANNELS.borrow() else { return };
     let (first, second) = (pair.first.site, pair.second.site);
-    let mut found = channels.after((pair.first.thread, pair.epoch, time), pair.second.thread);
-    if let Some(channel) = found.find(|channel| (channel.write, channel.read) != (first, second)) {
+    let found = channels.after((pair.first.thread, pair.epoch, time), pair.second.thread);
+    let mut found = found.filter(|channel| (channel.write, channel.read) != (first, second));
+    if let Some(channel) = found.next() {
+        let without_callers = || alloc::vec![crate::site::nop_of(site(channel.write))];
         report::write(&Record::Channel(Channel {
             pair: (site(first), site(second)),
             ends: (site(channel.write), site(channel.read)),
             is_atomic: channel.is_atomic,
-            stack: stacks::get(channel.stack),
+            stacks: (
+                channel.relaxed_write.map_or_else(without_callers, stacks::get),
+                stacks::get(channel.read_stack),
+            ),
+            is_write_relaxed: channel.relaxed_write.is_some(),
+            acquires: channel.acquires,
+            is_only: found.all(|other| !other.is_atomic || (other.write, other.read) == (channel.write, channel.read)),
         }));
     }
 }

@@ -217,7 +217,7 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
         mask,
         is_atomic: false,
     };
-    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, false, || stack_of(statement, frame));
+    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, None, || stack_of(statement, frame));
 }
 
 /// The running thread's atomic operation.
@@ -259,7 +259,7 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
                 mask,
                 is_atomic: true,
             };
-            channels::access(end, event.reads(), flags.write, flags.write && !event.order.releases(), || stack_of(statement, frame));
+            channels::access(end, event.reads(), flags.write, Some(event.order), || stack_of(statement, frame));
         }
     }
 }
