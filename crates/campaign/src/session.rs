@@ -295,6 +295,10 @@ impl<'a> Session<'a> {
         };
         report.sort();
         self.options.leave_out_accepted(&mut report);
+        if let Some(store) = store.as_ref().filter(|_| !self.unstored.exist) {
+            // If the store cannot be written, the findings keep their ids.
+            let _ = store.renumber(&mut report, &totals.new_labels);
+        }
         // A suite has no hash, and stores its own notes.
         if let (Some(store), Ok(program)) = (store, u64::from_str_radix(&report.program.hash, 16)) {
             let own = report.notices.iter().filter(|n| !self.stored_notices.contains(n));

@@ -14,6 +14,7 @@ mod libraries;
 mod measurements;
 mod migrations;
 mod notes;
+mod numbering;
 mod suites;
 mod tables;
 mod test_results;
@@ -84,6 +85,8 @@ pub struct Store {
     _lock: Option<File>,
     /// What the user should know of its state.
     pub warnings: Vec<String>,
+    /// The numbers of the labels that were given through this connection.
+    pub new_labels: std::cell::RefCell<Vec<i64>>,
 }
 
 /// Why a store cannot be used.
@@ -246,6 +249,7 @@ impl Store {
             directory: Some(directory.into()),
             _lock: Some(lock),
             warnings,
+            new_labels: Default::default(),
         })
     }
 
@@ -285,6 +289,7 @@ impl Store {
             directory: Some(directory.into()),
             _lock: None,
             warnings: Vec::new(),
+            new_labels: Default::default(),
         })
     }
 
@@ -298,6 +303,7 @@ impl Store {
             directory: None,
             _lock: None,
             warnings,
+            new_labels: Default::default(),
         })
     }
 
@@ -316,6 +322,7 @@ impl Store {
             .execute("INSERT OR IGNORE INTO labels (fingerprint) VALUES (?1)", [fingerprint])?;
         let sql = "SELECT number FROM labels WHERE fingerprint = ?1";
         let number: i64 = self.connection.query_row(sql, [fingerprint], |row| row.get(0))?;
+        self.new_labels.borrow_mut().push(number);
         Ok(format!("F{number}"))
     }
 

@@ -445,6 +445,19 @@ impl TestResult {
         lines.into_iter().flatten().collect()
     }
 
+    /// Its line while the suite runs. Findings get their ids at the end, so it only counts them.
+    pub fn progress_line(&self) -> String {
+        let counted = |ids: &[String], noun| Vec::from_iter((!ids.is_empty()).then(|| count(ids.len() as u64, noun)));
+        let timing = Vec::from_iter(self.timing.iter().filter(|id| !self.findings.contains(id)).cloned());
+        let (findings, timing) = (counted(&self.findings, "finding"), counted(&timing, "assumption"));
+        TestResult {
+            findings,
+            timing,
+            ..self.clone()
+        }
+        .line()
+    }
+
     /// Its line in the text report, with colours.
     pub fn line(&self) -> String {
         let (style, status) = (

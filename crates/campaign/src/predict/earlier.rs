@@ -45,6 +45,8 @@ impl Earlier {
 pub struct HandedOn {
     /// Hash of the input under which its results are stored.
     pub input: u64,
+    /// The numbers of the labels that it has given.
+    pub new_labels: Vec<i64>,
     /// See [`Earlier::sites`].
     pub sites: Arc<SiteIndex>,
     /// More of [`Earlier::assigned`].

@@ -110,6 +110,7 @@ impl Session<'_> {
         let examinations: Vec<Examination> = suite.tests.iter().map(Examination::new).collect();
         self.totals.store = store.directory().map(Path::to_path_buf);
         let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
+        let labels_before = store.last_label().unwrap_or(i64::MAX - 1);
         let recorder = Recorder::begin(&suite, store, &unstarted);
         let (examinations, unstored, price) =
             Runner::new(&self, &suite, workers, examinations, observer, &recorder).run_all(&selected);
@@ -118,6 +119,9 @@ impl Session<'_> {
             .filter_map(|(test, settings)| settings.as_ref().map(|_| test))
             .collect();
         self.unstored = unstored;
+        // A test may have several hunts, and the suite holds the store's lock.
+        let last_label = recorder.store().last_label().unwrap_or(0);
+        self.totals.new_labels.extend(labels_before + 1..=last_label);
         let results = examinations.iter().map(|test| recorder.stored(test)).collect();
         let was_cut = self.budget.is_interrupted() || self.collector.has_enough();
         let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);

@@ -20,6 +20,8 @@ pub(super) struct Totals {
     pub notices: Vec<Notice>,
     pub trouble: Option<Trouble>,
     pub store: Option<PathBuf>,
+    /// The numbers of the labels that the session has given.
+    pub new_labels: std::collections::BTreeSet<i64>,
 }
 
 impl Totals {
@@ -34,6 +36,7 @@ impl Totals {
     pub fn take_in(&mut self, hunt: Hunt, input: Option<&ChosenInput>) {
         self.trouble = self.trouble.take().or(hunt.trouble);
         self.store = hunt.store;
+        self.new_labels.extend(hunt.handed_on.new_labels);
         self.stats.take_in(hunt.report.stats);
         self.note(hunt.report.notices);
         for mut finding in hunt.report.findings {

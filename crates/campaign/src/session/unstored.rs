@@ -15,7 +15,7 @@ use std::os::unix::ffi::OsStrExt;
 /// The unstored findings of a session.
 #[derive(Debug, Default)]
 pub(super) struct Unstored {
-    exist: bool,
+    pub exist: bool,
     /// The replay command of each token.
     commands: HashMap<String, String>,
 }

@@ -17,6 +17,7 @@ impl Store {
             return Store::memory(Vec::new());
         };
         let store = Store {
+            new_labels: Default::default(),
             connection,
             directory: Some(directory.into()),
             _lock: None,

@@ -388,8 +388,8 @@ impl TestOptions {
             let test = counted(test);
             // A closed pipe must not end the suite.
             let _ = match on_stdout {
-                true => writeln!(anstream::stdout(), "{}", test.line()),
-                false if options.announce => writeln!(anstream::stderr(), "{}", test.line()),
+                true => writeln!(anstream::stdout(), "{}", test.progress_line()),
+                false if options.announce => writeln!(anstream::stderr(), "{}", test.progress_line()),
                 false => Ok(()),
             };
         };

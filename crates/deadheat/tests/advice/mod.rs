@@ -167,3 +167,14 @@ fn a_race_by_a_weak_ordering_shows_the_store_and_the_load() {
         &["store at line 14", "load at line 22", "; make the load acquire"],
     );
 }
+
+#[test]
+fn findings_are_numbered_in_the_order_of_the_report() {
+    let place = Place::new("advice-numbers");
+    place.build("late_crash", include_str!("late_crash.c"));
+    let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--", "./late_crash"]);
+    assert!(report.starts_with("F1 harmful"), "{report}");
+    assert_has(&report, &["\nF2 real data race"]);
+    assert_has(&place.run(&["report"]).1, &["\nF1 harmful"]);
+    assert_has(&place.run(&["replay", "F1"]).1, &["F1: abort", "repeated exactly"]);
+}
