@@ -1,4 +1,4 @@
-//@ expect: atomicity
+//@ expect: order
 // Two threads each change the working directory and read it back.
 use std::{env, thread};
 

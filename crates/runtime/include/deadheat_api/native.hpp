@@ -106,7 +106,8 @@ public:
         const auto& named = test_->scenarios;
         Generator generator(*test_);
         bool has_run = false;
-        for (std::size_t round = 0; round < named.size() || std::chrono::steady_clock::now() < end; ++round) {
+        const auto rounds = named.empty() ? min_scenarios : named.size();
+        for (std::size_t round = 0; round < rounds || std::chrono::steady_clock::now() < end; ++round) {
             text_ = named.empty() ? generator.scenario() : named[round % named.size()];
             const Scenario scenario(text_, *test_);
             if (named.empty() && scenario.calls.size() > max_calls) continue;
@@ -128,6 +129,8 @@ public:
 
 private:
     static constexpr Milliseconds duration{1000};
+    /// A busy machine tries this many too.
+    static constexpr std::size_t min_scenarios = 16;
     /// A serial call counts as blocked after the first time. A busy machine can cause that, so a failure must hold with
     /// the second too.
     static constexpr Milliseconds short_patience{5}, long_patience{250};
