@@ -190,8 +190,7 @@ pub fn shortened(minimiser: Minimiser<'_>, bad: &mut BadRun) -> Result<bool, Run
     Ok(true)
 }
 
-/// The bad end of all ordinary runs, and a run that ends well: the fewest switches by which it does, and with them the
-/// story of the bad end. Tells the execution that ends well so.
+/// Explains a failure of all ordinary runs by the fewest switches that make a run pass. Returns that passing execution.
 pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Result<Option<Shown>, RunError> {
     let minimiser = Minimiser {
         runs: MINIMISING_RUNS,
