@@ -39,7 +39,7 @@ impl Minimiser<'_> {
         Ok(false)
     }
 
-    /// Whether a search finds the failure although no thread is preempted between the two uses of the story's object.
+    /// Whether the failure may remain although no thread is preempted between the two uses of the story's object.
     pub(super) fn fails_if_atomic(&self, attempts: &Attempts<'_>, story: &Story) -> Result<bool, RunError> {
         let mut plan = Plan {
             trace: true,
@@ -51,7 +51,8 @@ impl Minimiser<'_> {
                 return Ok(true);
             }
         }
-        Ok(false)
+        // A search that was stopped, or had no run, has not tested the advice.
+        Ok(self.runs == 0 || (self.stop)())
     }
 
     /// Delays a preemption that precedes a step of the test harness, for as long as the run still fails. Returns whether it has moved.
