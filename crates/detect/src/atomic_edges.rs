@@ -13,12 +13,23 @@ use deadheat_model::{LockMode, MemoryOrder, ObjectId, ObjectKind, ThreadId};
 
 /// Lock words in freed memory that are remembered.
 const FREED_WORDS: usize = 1 << 16;
+/// The values of a reference count whose object has several owners.
+const SHARED_COUNTS: core::ops::Range<u64> = 2..1 << 16;
 
 impl HappensBefore {
     /// Both halves of an atomic operation whose access is not checked.
     pub fn atomic(&mut self, thread: ThreadId, event: AtomicEvent) {
         self.atomic_begin(thread, &event);
         self.atomic_end(thread, &event);
+    }
+
+    /// Both halves of a locked instruction of a prebuilt library. Its memory order is not known, so one that changes a reference count
+    /// gets the order that such counts have in source code: unless it drops the last reference, it takes no hybrid edge.
+    pub fn library_atomic(&mut self, thread: ThreadId, event: AtomicEvent) {
+        let may_count = matches!(event.kind, AtomicKind::Arithmetic | AtomicKind::CompareExchange { .. });
+        self.is_counting = may_count && event.before.is_some_and(|count| SHARED_COUNTS.contains(&count));
+        self.atomic(thread, event);
+        self.is_counting = false;
     }
 
     /// The first half: what the operation acquires. Returns the context of its access.
@@ -327,7 +338,7 @@ impl HappensBefore {
             at += 1;
         }
         if reads {
-            let (acquires, hybrid) = (event.effective_order().acquires(), !self.is_silent(event, own.map(|own| own.1)));
+            let (acquires, hybrid) = (event.effective_order().acquires(), !self.is_counting && !self.is_silent(event, own.map(|own| own.1)));
             let (t, mut learned) = (&mut self.threads[thread.index()], false);
             for release in self.atomics.at(place).releases(mask) {
                 if acquires {

@@ -91,6 +91,8 @@ pub struct HappensBefore {
     pub(crate) histories: Option<Histories>,
     /// What unseen code may have released, to any location.
     pub(crate) unseen: Option<Release>,
+    /// The current atomic operation takes no hybrid edge.
+    pub(crate) is_counting: bool,
     /// What threads had done when they were last in a prebuilt library.
     libraries: Release,
 }
@@ -116,6 +118,7 @@ impl HappensBefore {
             histories: None,
             unseen: None,
             libraries: Release::default(),
+            is_counting: false,
         };
         hb.ensure(ThreadId::MAIN);
         hb

@@ -12,6 +12,14 @@ pub struct SiteId {
     pub index: u32,
 }
 
+impl SiteId {
+    /// Stands for every `free` and `realloc` that a prebuilt library makes. No module has it.
+    pub const LIBRARY_FREE: SiteId = SiteId {
+        module: u16::MAX - 1,
+        index: 0,
+    };
+}
+
 /// What a site's statement does. The numbers are part of the object format (`deadheat-wire`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[repr(u8)]

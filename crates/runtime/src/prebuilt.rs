@@ -29,6 +29,8 @@ pub struct Library {
     pub code: Range<u64>,
     /// Whether a thread has entered it while there were several.
     pub was_entered: bool,
+    /// Whether it is the standard library of a language.
+    pub is_language_runtime: bool,
 }
 
 /// They are ordered by address.
@@ -131,6 +133,7 @@ pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
                 name,
                 code,
                 was_entered: false,
+                is_language_runtime: system_libraries::is_language_runtime(image),
             },
         );
     }

@@ -57,6 +57,8 @@ pub(crate) struct HeldBack {
     walk: Random,
     postponements: u64,
     patience: u64,
+    /// The least patience until a thread was released for having been postponed too long.
+    first_patience: u64,
     /// Whether a thread was released for having been postponed too long.
     lost_patience: bool,
     /// Turns that sleepers get before a postponed thread is released for them. Drawn for each run, since a
@@ -94,6 +96,7 @@ impl HeldBack {
             walk,
             postponements: u64::from(postponements),
             patience,
+            first_patience: 0,
             lost_patience: false,
             sleeps,
             postponed: Vec::new(),
@@ -112,6 +115,11 @@ impl HeldBack {
     /// The same, with a thread that is let go last.
     pub fn with_last(self, last: Option<ThreadId>) -> HeldBack {
         HeldBack { last, ..self }
+    }
+
+    /// The same, with a larger patience that holds until it has run out once.
+    pub fn with_first_patience(self, first_patience: u64) -> HeldBack {
+        HeldBack { first_patience, ..self }
     }
 
     /// Who was let go since nobody else worked: the last one that could have stayed instead of others, else the first.
@@ -222,8 +230,11 @@ impl HeldBack {
 
     /// Who runs next of those that are not postponed, or whom to release; `last` only if there is nobody else.
     pub fn go_on(&mut self, q: &Question<'_>, last: Option<ThreadId>) -> ThreadId {
-        let longest = if self.lost_patience { 0 } else { LONGEST };
-        let overdue = |p: &Postponed| q.step.saturating_sub(p.since) > (2 * p.since).min(longest).max(self.patience);
+        let (longest, least) = match self.lost_patience {
+            true => (0, self.patience),
+            false => (LONGEST, self.patience.max(self.first_patience)),
+        };
+        let overdue = |p: &Postponed| q.step.saturating_sub(p.since) > (2 * p.since).min(longest).max(least);
         if let Some(at) = self.postponed.iter().position(overdue) {
             self.lost_patience = true;
             return self.postponed.remove(at).thread;

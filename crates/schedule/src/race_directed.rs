@@ -34,6 +34,8 @@ pub struct Parameters {
     pub postponements: u32,
     /// A postponed thread is released after so many scheduling points; usually [`PATIENCE`](crate::PATIENCE).
     pub patience: u64,
+    /// A larger patience that holds until it has run out once. The other statement may come at the end of a long run.
+    pub first_patience: u64,
     /// Resolve the meeting with this number the other way.
     pub flip: Option<u32>,
     /// Runs only where nobody else can, unless some thread stands before a target, and is let go last: one that comes to
@@ -78,6 +80,7 @@ impl RaceDirected {
             switch,
             postponements,
             patience,
+            first_patience,
             flip,
             last,
             first_goes_first,
@@ -89,7 +92,7 @@ impl RaceDirected {
             flip,
             first_goes_first,
             address,
-            held: HeldBack::new(seed, switch, postponements, patience).with_last(last),
+            held: HeldBack::new(seed, switch, postponements, patience).with_last(last).with_first_patience(first_patience),
             last,
             postponed: 0,
             several: false,

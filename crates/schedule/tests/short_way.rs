@@ -105,6 +105,7 @@ fn random() {
 fn race_directed() {
     for (flip, last) in [(None, None), (Some(0), None), (Some(3), Some(ThreadId(1)))] {
         let parameters = Parameters {
+            first_patience: 0,
             address: None,
             seed: 9,
             last,

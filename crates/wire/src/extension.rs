@@ -54,6 +54,8 @@ pub struct Third {
     pub added_lock: Option<AddedLock>,
     /// No thread is preempted in this region. The run must be traced.
     pub atomic_region: Option<AtomicRegion>,
+    /// A run that is directed at a race may postpone a thread for this many scheduling points, until that was in vain once.
+    pub first_patience: u64,
 }
 
 /// What a thread does from one operation to another. Each is named by a [key](crate::weak::AtomicOperation::keys) of its stack.

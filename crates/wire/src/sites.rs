@@ -56,6 +56,20 @@ pub struct Site {
     pub call: Option<String>,
 }
 
+impl Site {
+    /// The site with the name [`SiteId::LIBRARY_FREE`](deadheat_model::SiteId::LIBRARY_FREE).
+    pub fn library_free() -> Site {
+        let mut row = [0; SITE_SIZE];
+        row[0] = deadheat_model::SiteKind::Free as u8;
+        Site {
+            desc: SiteDesc::decode(&row).expect("the row has a kind"),
+            function: "free".into(),
+            location: None,
+            call: None,
+        }
+    }
+}
+
 /// A translation unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unit {

@@ -265,10 +265,13 @@ impl SiteIndex {
 
     fn table(&self) -> &StatementTable {
         let accesses = || self.accesses.iter().filter_map(|id| Some((self.position(*id)?, *id)));
-        self.table.get_or_init(|| StatementTable::of(accesses()))
+        self.table.get_or_init(|| StatementTable::of(accesses().chain([(Position::default(), SiteId::LIBRARY_FREE)])))
     }
 
     fn position(&self, id: SiteId) -> Option<Position> {
+        if id == SiteId::LIBRARY_FREE {
+            return Some(Position::default());
+        }
         let file = self.files.get(usize::from(id.module))?;
         let position = match file.calls.binary_search_by_key(&id.index, |(index, _)| *index) {
             Ok(at) => file.calls[at].1.location.as_ref().map(|l| (l.line, l.column)),
@@ -291,6 +294,9 @@ impl SiteIndex {
 
     /// The site with its names.
     pub fn site(&self, id: SiteId) -> Option<Site> {
+        if id == SiteId::LIBRARY_FREE {
+            return Some(Site::library_free());
+        }
         let file = self.files.get(usize::from(id.module))?;
         match file.calls.binary_search_by_key(&id.index, |(index, _)| *index) {
             Ok(at) => Some(file.calls[at].1.clone()),

@@ -90,6 +90,9 @@ impl Rules {
             let limit = StallLimit { ns: TOLERATED_NS, fast_steps: 0 };
             plan.extension.second.stall_limit.get_or_insert(limit);
         }
+        if number.is_multiple_of(WALK) && case.hits == 0 {
+            plan.extension.third.first_patience = case.run_steps;
+        }
         plan.extension.third.postpones_at = case.address.filter(|_| number % WALK == 1 && case.met == 0 && !case.keeps_sleeps);
         plan
     }
@@ -199,6 +202,10 @@ pub struct Case {
     pub seen: Option<Scheduling>,
     /// An address at which the pair has conflicted, if only a meeting can prove it.
     pub address: Option<u64>,
+    /// The scheduling points of a usual run. That many may lie between the two statements.
+    pub run_steps: u64,
+    /// The statements of a proven race that the pair may follow from, if a prebuilt library may order the pair.
+    pub may_follow: Option<Targets>,
     /// Tries so far.
     pub tries: u32,
     /// Tries in which the pair met.

@@ -50,6 +50,7 @@ impl Judge<'_> {
     pub fn advance(&self, case: &mut Case, until: u32, stop: &dyn Fn() -> bool) -> Result<(), RunError> {
         while case.settled.is_none() && case.tries < until && !stop() {
             self.attempt(case)?;
+            self.prove_after_other_race(case)?;
             case.settle(self.rules);
         }
         Ok(())

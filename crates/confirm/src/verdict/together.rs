@@ -59,6 +59,21 @@ impl Judge<'_> {
         Ok(())
     }
 
+    /// Follows every other try with a run that is also directed at [`Case::may_follow`]. If one access happens only because of that
+    /// race, the pair cannot meet. It is unordered just when its thread was paused there, since it then enters no library in between.
+    pub(super) fn prove_after_other_race(&self, case: &mut Case) -> Result<(), RunError> {
+        let Some(other) = case.may_follow.clone().filter(|_| case.hits == 0 && case.tries.is_multiple_of(2)) else {
+            return Ok(());
+        };
+        let mut both = joined(&[&mut Case::new(case.targets.clone()), &mut Case::new(other)]);
+        both.first.append(&mut both.second);
+        both.first.sort_unstable();
+        both.first.dedup();
+        (both.second, both.unordered) = (both.first.clone(), true);
+        let plan = self.rules.directed(&both, case.tries);
+        self.run_for_proofs(&mut [case], &plan).map(drop)
+    }
+
     /// The run counts as a try only of the cases that it shows, so it resolves none.
     fn run_for_proofs(&self, cases: &mut [&mut Case], plan: &Plan) -> Result<Option<Run>, RunError> {
         let Some(run) = self.executor.try_run(plan)?.filter(|run| !Outcome::of(run).inconclusive()) else {

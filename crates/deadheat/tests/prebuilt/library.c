@@ -37,6 +37,11 @@ void post(int *slot) { __atomic_store_n(slot, 1, __ATOMIC_RELEASE); }
 int peek(int *slot) { return __atomic_load_n(slot, __ATOMIC_ACQUIRE); }
 int take(int *slot) { return (*slot)--; }
 
+void free(void *);
+void release(void *block) { free(block); }
+void release_counting(void *block, int *count) { free(block), ++*count; }
+void reference(int *count) { __atomic_fetch_add(count, 1, __ATOMIC_RELAXED); }
+
 unsigned long cycles(void) { return __rdtsc(); }
 
 // Its result is wrong if a moved instruction loses its operand, a jump its target, or a hook a register or a flag.

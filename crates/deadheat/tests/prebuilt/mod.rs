@@ -215,3 +215,52 @@ fn one_run_predicts_an_inversion_of_the_locks_of_the_library() {
     }
     assert_has(&quick("mutexes"), &["1 test: 1 clean", "no candidates"]);
 }
+
+/// The reports of `deadheat test` on these modes of `distant.c`.
+fn distant<const N: usize>(name: &str, effort: &str, modes: [&str; N]) -> [String; N] {
+    let place = project(name);
+    let flags = ["-O1", "-L.", "-Wl,-rpath,$ORIGIN", "-lsync"];
+    place.build_with("cc", "distant.c", include_str!("distant.c"), &flags);
+    modes.map(|mode| {
+        place
+            .run(&["test", "--effort", effort, "--budget=50s", "./distant", "--", mode])
+            .1
+    })
+}
+
+#[test]
+fn a_free_by_the_library_races_with_an_access_of_the_program() {
+    let [tail_call, call, locked] = distant("prebuilt-frees", "quick", ["Tail call", "Call", "locked"]);
+    assert_has(
+        &tail_call,
+        &[
+            "data race on heap block of 16 bytes",
+            "distant.c:22:",
+            "thread T1 frees",
+        ],
+    );
+    assert_has(
+        &call,
+        &[
+            "data race on heap block of 16 bytes",
+            "distant.c:23:",
+            "thread T1 frees",
+        ],
+    );
+    assert_has(&locked, &["1 test: 1 clean"]);
+}
+
+#[test]
+fn a_reference_count_of_the_library_does_not_hide_a_distant_race() {
+    let [report] = distant("prebuilt-references", "quick", ["References"]);
+    assert_has(&report, &["real data race on global `is_playing`"]);
+}
+
+#[test]
+fn a_pair_that_only_follows_from_another_race_is_proven() {
+    let [report] = distant("prebuilt-follows", "normal", ["Follows"]);
+    assert_has(
+        &report,
+        &["real data race on global `value`", "real  write at distant.c:15:"],
+    );
+}

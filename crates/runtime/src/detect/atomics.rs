@@ -193,7 +193,7 @@ pub fn library_store(t: ThreadId, address: u64, size: u32) {
 pub fn by_library(t: ThreadId, event: AtomicEvent) {
     change_clocks(t, |clocks| match OBSERVER.purpose.get() {
         Purpose::Functions => clocks.atomic_waited(t, event, false),
-        _ => clocks.atomic(t, event),
+        _ => clocks.library_atomic(t, event),
     });
 }
 

@@ -10,6 +10,7 @@ use crate::base::real::{find, real, resolving};
 use crate::base::sys::sys;
 use crate::detect::{hazards, observe};
 use crate::direct::quarantine;
+use crate::intercept::library_frees;
 use crate::sched::{running, state, token};
 use crate::thread::{Thread, table, tls};
 use core::ffi::c_void;
@@ -165,6 +166,7 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
     };
     hazards::allocates(t, frame!());
     let outer = t.frame.replace(frame!());
+    library_frees::before(t, block as u64);
     if quarantine::is_kept(block as u64) {
         quarantine::freed_again(FreedUseKind::Free, t.id, t.frame.get(), block as u64);
     } else if quarantine::is_free(block as u64) {
@@ -229,6 +231,7 @@ pub unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void
             return moved;
         };
         let outer = t.frame.replace(frame!());
+        library_frees::before(t, block as u64);
         let moved = if quarantine::on() {
             resized(t, block, size)
         } else {

@@ -55,6 +55,7 @@ mod message_queues;
 pub mod mutex_entry;
 pub mod imports;
 pub mod library_calls;
+mod library_frees;
 pub mod library_hooks;
 pub mod new_delete;
 pub mod openmp;

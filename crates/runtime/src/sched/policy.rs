@@ -61,6 +61,7 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             switch: *switch,
             postponements: *postponements,
             patience: deadheat_schedule::PATIENCE,
+            first_patience: plan.extension.third.first_patience,
             flip: *flip,
             last: *last,
             first_goes_first: sooner.map(|side| side == Side::First),

@@ -95,6 +95,22 @@ impl Site {
     }
 }
 
+/// What checks pass as the descriptor of [`LIBRARY_FREE`]. Nothing is mapped there.
+pub const LIBRARY_FREE_DESC: u64 = SITE_SIZE as u64;
+/// See [`SiteId::LIBRARY_FREE`].
+pub const LIBRARY_FREE: Site = Site {
+    id: SiteId::LIBRARY_FREE,
+    nop: 0,
+    kind: SiteKind::Free,
+    flags: 0,
+    order: MemoryOrder::Relaxed,
+    failure_order: MemoryOrder::Relaxed,
+    size: 0,
+    target: false,
+    gate: core::ptr::null_mut(),
+    covered: None,
+};
+
 /// A registered module.
 pub struct Module {
     /// As all processes of the run have it.
@@ -292,6 +308,7 @@ impl Module {
 pub fn of_desc(desc: u64) -> Option<Site> {
     match REGISTRY.modules.borrow().iter().find(|m| m.descs.contains(&desc)) {
         Some(module) => module.site(desc),
+        None if desc == LIBRARY_FREE_DESC => Some(LIBRARY_FREE),
         None => crate::site::call_table::known(desc),
     }
 }

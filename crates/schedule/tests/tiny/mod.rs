@@ -34,6 +34,7 @@ pub fn by_the_paper(seed: u64) -> Parameters {
         switch: 1024,
         postponements: 100,
         patience: PATIENCE,
+        first_patience: 0,
         flip: None,
         last: None,
         first_goes_first: None,

@@ -61,7 +61,7 @@ impl Findings {
         let sees_barriers = subject.without_stale_reads(phase).is_empty();
         let may_wake = subject.options.max_spurious > 0 && subject.can_differ() && sees_barriers;
         Traits {
-            frees: sites.frees() || sites.has_calls(),
+            frees: sites.frees() || sites.has_calls() || subject.baseline.entered_libraries().next().is_some(),
             has_few_statements: sites.plain_accesses(FEW_STATEMENTS).is_some(),
             can_read_stale: subject.wants_weak(phase) && sees_barriers,
             can_vary_wake_ups: may_wake.then(|| sites.has_weak_atomics()),

@@ -141,6 +141,16 @@ impl Trials {
         self.open_groups().iter().map(describe).collect()
     }
 
+    /// Tells the unproven pairs that pass the test which proven race they [may follow from](Case::may_follow). One on their object is preferred.
+    fn link_to_proven(&mut self, test: impl Fn(&Candidate) -> bool) {
+        let proven = Vec::from_iter((0..self.cases.len()).filter(|index| self.cases[*index].met > 0));
+        let objects = &self.order.objects;
+        for index in (0..self.cases.len()).filter(|index| test(&self.candidates[*index])) {
+            let other = proven.iter().min_by_key(|other| objects[**other] != objects[index]);
+            self.cases[index].may_follow = other.map(|other| self.cases[*other].targets.clone());
+        }
+    }
+
     fn take(&self, group: &Group) -> Taken {
         let of = |cases: &[Case], members: &[usize]| {
             Taken::Pairs(members.iter().map(|index| cases[*index].clone()).collect())
@@ -311,6 +321,7 @@ impl Races {
     /// Makes the directed runs of a batch, and stores what they showed. Returns their costs, unless the hunt must stop.
     pub(super) fn direct(&mut self, subject: &Subject<'_>, phase: &PhaseOne, batch: &Batch) -> Vec<Observation> {
         let (trials, judge, stop) = (&mut self.trials, subject.judge(), subject.stopper());
+        trials.link_to_proven(|candidate| phase.sites.unordered_proves() && subject.library_may_order(candidate));
         let open = trials.open_groups();
         let job = |item: &Item| match *item {
             Item::Try { group, until, tries } => Some((open.get(group)?, until, tries)),

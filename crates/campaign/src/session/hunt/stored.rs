@@ -126,6 +126,7 @@ impl Subject<'_> {
     pub(super) fn stored_case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
         let print = candidate.fingerprint();
         let mut case = Case::new(candidate.targets.clone());
+        case.run_steps = self.baseline.run.records.counts().steps;
         // Beside a prebuilt library the lack of an order rarely shows, and looking for it takes a trap at each entry.
         case.targets.unordered = phase.sites.unordered_proves() && (candidate.precise || self.baseline.entered_libraries().next().is_none());
         if !case.targets.unordered {
