@@ -166,9 +166,19 @@ impl Symboliser {
                 candidates.extend(module.variables().heap_fields(pc, size, offset));
             }
         }
-        let frames = accesses.iter().flat_map(|stack| crate::frame::user_frames(stack).into_iter().take(CALLERS));
-        let line = |frame: &Frame| self.sources.lines(&frame.directory, &frame.file)?.get(frame.line as usize - 1).cloned();
-        fields::chosen(candidates, &Vec::from_iter(frames.filter_map(line)))
+        let mut line = |frame: &Frame| self.sources.lines(&frame.directory, &frame.file)?.get(frame.line as usize - 1).cloned();
+        let mut lines = Vec::new();
+        for stack in accesses {
+            // A line that selects no member has its pointer from the caller. The callers of any other line speak of other objects.
+            for line in crate::frame::user_frames(stack).into_iter().take(CALLERS).filter_map(&mut line) {
+                let selects = line.contains("->") || line.contains('.');
+                lines.push(line);
+                if selects {
+                    break;
+                }
+            }
+        }
+        fields::chosen(candidates, &lines)
     }
 
     /// The thread-local variable at an offset from the thread pointer; only of the executable.
