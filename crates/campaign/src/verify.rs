@@ -10,7 +10,7 @@ use crate::program::input::{Input, hash_file};
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
 use crate::session::Session;
-use crate::store::replay::pair_met;
+use crate::store::replay::pair_shown;
 use crate::store::{Execution, Store, StoreError, Verified};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Outcome, Program, Stage, StageOptions, replay};
@@ -131,7 +131,7 @@ impl Target {
             None if finding.accesses.is_empty() => {
                 Outcome::of(&run).as_harm().as_ref().map(kind) == finding.harm.as_ref().map(kind)
             }
-            None => pair_met(execution, &run) || !run.records.unordered.is_empty(),
+            None => pair_shown(execution, &run) || !run.records.unordered.is_empty(),
         };
         shows && (finding.varies || run.records.schedule_hash() == Some(execution.schedule_hash))
     }

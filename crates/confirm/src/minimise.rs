@@ -326,7 +326,7 @@ impl Minimiser<'_> {
     /// The minimal run once more with its events, if it repeats, and with the decisive events swapped.
     fn told(&self, attempts: &mut Attempts<'_>, kept: &[Deviation]) -> Result<Option<Minimal>, RunError> {
         attempts.left = attempts.left.max(1);
-        let Some(run) = attempts.run(kept)? else {
+        let Some(mut run) = attempts.run(kept)? else {
             return Ok(None);
         };
         let Some(hash) = run.records.schedule_hash() else {
@@ -343,6 +343,10 @@ impl Minimiser<'_> {
         let again = self.executor.run(&traced)?;
         if again.records.schedule_hash() != Some(hash) || !attempts.showing.by(&again) {
             return Ok(None);
+        }
+        // Only a traced run is sure to know the heap blocks of its locks.
+        for (process, traced) in run.records.processes.iter_mut().zip(&again.records.processes) {
+            process.objects.extend(traced.objects.clone());
         }
         let mut minimal = Minimal {
             story: Story::of(&again, attempts.showing.process(&run), attempts.made + 1),

@@ -2,17 +2,29 @@
 
 use crate::finding::{Event, Finding, Lock};
 use crate::object_name::{Block, Name, Wanted};
+use crate::trace::FieldAt;
+use std::collections::HashMap;
 
 /// JSON's kind for every lock that is built from atomics, which most of Rust's are.
 const LOCK_WORD: &str = "hand-made lock";
 
-/// The addresses in order of their numbers, each with the best description that came with it.
+/// The addresses in order of their numbers, each with the best description that came with it, and those that need no number.
 #[derive(Default)]
-pub struct Aliases(Vec<(u64, Option<Block>)>);
+pub struct Aliases {
+    numbered: Vec<(u64, Option<Block>)>,
+    /// The names of the fields in the first trace.
+    fields: Vec<FieldAt>,
+    /// The blocks of each type, in the order in which they were named.
+    blocks: HashMap<String, Vec<u64>>,
+}
 
 impl Aliases {
     /// Replaces the addresses in all names of the finding.
     pub fn apply(&mut self, finding: &mut Finding) {
+        if self.numbered.is_empty() && self.fields.is_empty() {
+            self.fields
+                .extend(finding.story.iter().flat_map(|trace| &trace.fields).cloned());
+        }
         for access in &mut finding.accesses {
             self.locks(&mut access.locks);
         }
@@ -53,27 +65,49 @@ impl Aliases {
     fn replace_in(&mut self, text: &mut String, name: &mut Name) {
         let long = name.to_string();
         self.replace(name);
+        if !matches!(name, Name::Alias(_)) {
+            *text = text.replace(&format!("object {long}"), &long);
+        }
         *text = text.replace(&long, &name.to_string()).replace(LOCK_WORD, "lock");
     }
 
     fn replace(&mut self, name: &mut Name) {
         let Name::Address(address, block) = name else { return };
-        let index = self.0.iter().position(|(known, _)| known == address);
+        if let Some(field) = self.field(*address) {
+            return *name = field;
+        }
+        let index = self.numbered.iter().position(|(known, _)| known == address);
         let index = index.unwrap_or_else(|| {
-            self.0.push((*address, None));
-            self.0.len() - 1
+            self.numbered.push((*address, None));
+            self.numbered.len() - 1
         });
-        let known = &mut self.0[index].1;
+        let known = &mut self.numbered[index].1;
         if known.as_ref().is_none_or(|known| known.allocated_at.is_none()) {
             *known = block.take().or(known.take());
         }
         *name = Name::Alias(index + 1);
     }
 
+    /// The name of the field at an address. In the second block of a type, `job.next` is called `job#2.next`.
+    fn field(&mut self, address: u64) -> Option<Name> {
+        let field = self.fields.iter().find(|field| field.address == address)?;
+        let (structure, member) = field.name.split_once('.')?;
+        let blocks = self.blocks.entry(structure.into()).or_default();
+        if !blocks.contains(&field.block) {
+            blocks.push(field.block);
+        }
+        Some(Name::Variable(
+            match blocks.iter().position(|block| *block == field.block)? {
+                0 => field.name.clone(),
+                earlier => format!("{structure}#{}.{member}", earlier + 1),
+            },
+        ))
+    }
+
     /// A line for each alias that the text uses and of which more than the address is known.
     pub fn legend(&self, text: &str) -> String {
         let mut lines = String::new();
-        for (number, (address, block)) in (1..).zip(&self.0) {
+        for (number, (address, block)) in (1..).zip(&self.numbered) {
             let alias = format!(" {}", Name::Alias(number));
             let mut after = text.split(&alias).skip(1);
             if block.is_some() && after.any(|rest| !rest.starts_with(|c: char| c.is_ascii_digit())) {

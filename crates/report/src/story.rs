@@ -210,6 +210,7 @@ mod tests {
             threads: Vec::new(),
             ready: None,
             tasks: Vec::new(),
+            fields: Vec::new(),
             events: vec![
                 event(3, 1, "takes mutex `a`"),
                 event(4, 2, "takes mutex `b`"),
@@ -247,6 +248,7 @@ mod tests {
             threads: Vec::new(),
             ready: None,
             tasks: Vec::new(),
+            fields: Vec::new(),
             events: events.collect(),
             left_out: 0,
             swap: None,

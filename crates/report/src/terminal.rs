@@ -33,13 +33,14 @@ const MAX_MARKS: usize = 8;
 pub fn text(report: &Report, options: &Options) -> String {
     let mut out = String::new();
     let mut sources = Sources::default();
-    let (brief, shown): (Vec<_>, Vec<_>) = cause::for_reading(&shown(report, options))
+    let (brief, mut shown): (Vec<_>, Vec<_>) = cause::for_reading(&shown(report, options))
         .into_iter()
         .partition(|group| timing::is_brief(group.main(), options));
-    // Suspected races are often the consequences of a proven bug, so beside one they get only their line in the summary.
+    // Suspected races are often the consequences of a proven bug, so beside one they are only counted.
     let is_proven = |group: &Group<'_>| group.main().counts_as() > Verdict::Suspected;
     let is_all_in_full = options.verbose || options.suspected || !shown.iter().any(is_proven);
-    for one in shown.iter().filter(|group| is_all_in_full || is_proven(group)) {
+    shown.retain(|group| is_all_in_full || is_proven(group));
+    for one in &shown {
         out += &group(one, options, &mut sources);
         out.push('\n');
     }

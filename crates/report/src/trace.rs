@@ -30,6 +30,21 @@ pub struct Story {
     /// The tasks that the events name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TracedTask>,
+    /// The fields of heap blocks that the events name by their addresses, as far as they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<FieldAt>,
+}
+
+/// The field of a heap block at an address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FieldAt {
+    /// The address in the run of the trace.
+    pub address: u64,
+    /// The address of the block.
+    pub block: u64,
+    /// The type and the field: `job.next`.
+    pub name: String,
 }
 
 /// An async task or coroutine of a trace.

@@ -132,7 +132,7 @@ fn findings_of_one_cause_are_told_in_full_once() {
     assert!(
         plain.contains("of the same cause")
             && plain.contains("3 real")
-            && plain.contains("F9 harmful  read at bank.c:15:17"),
+            && plain.contains("F9 in the same functions"),
         "{plain}"
     );
     assert!(
@@ -298,12 +298,12 @@ fn counters_of_internal_limits_are_one_note_without_verbose() {
 }
 
 #[test]
-fn an_unproven_race_has_only_one_line_beside_a_proven_bug() {
+fn an_unproven_race_is_only_counted_beside_a_proven_bug() {
     let mut report = sample::report();
     let suspected = report.findings.iter_mut().find(|f| f.verdict == Verdict::Suspected);
     suspected.unwrap().unproven = Some(deadheat_report::unproven::Unproven::NotShown);
     let text = write(&report, Format::Human, &Options::default());
-    assert!(text.contains("F1  suspected") && !text.contains("not proven"), "{text}");
+    assert!(text.contains("1 suspected (--suspected lists them)") && !text.contains("F1 "), "{text}");
     report.findings.retain(|f| f.verdict == Verdict::Suspected);
     assert!(write(&report, Format::Human, &Options::default()).contains("not proven"));
 }

@@ -12,7 +12,7 @@ use super::{BundleError, reduction};
 use crate::atomic_file::Draft;
 use crate::program::input::{Input, hash_file};
 use crate::store::Execution;
-use crate::store::replay::pair_met;
+use crate::store::replay::pair_shown;
 use deadheat_confirm::{Program, Ready, Records, Run, Stage, StageOptions};
 use deadheat_report::Finding;
 use deadheat_report::text_file;
@@ -139,7 +139,7 @@ impl Packer<'_> {
 
     fn recorded_run(&self) -> Result<Run, PackError> {
         let is_same = |run: &Run| match self.finding.varies {
-            true => pair_met(self.execution, run),
+            true => pair_shown(self.execution, run),
             false => run.records.schedule_hash() == Some(self.execution.schedule_hash),
         };
         self.repeat(&self.program, is_same)?.ok_or(PackError::NotRepeated)

@@ -271,7 +271,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         threads_left_out,
         tasks,
         output: super::output::of_failure(&bad.shown.run),
-        weak_memory: names.weak_memory(records),
+        weak_memory: names.weak_memory(&bad.shown),
         ended_at,
         freed,
         harm: Some(Harm {

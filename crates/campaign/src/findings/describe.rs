@@ -285,7 +285,7 @@ impl<'n> Described<'n> {
                     object.name = code.find_map(|code| self.symbols.python_field(*code, name, size, object.offset));
                     object.python_type = Some(name.into());
                 } else {
-                    object.field = self.field(&object, [a, b], stack);
+                    object.field = self.field((object.size, object.offset), &[(&a.stack, true), (&b.stack, true)], stack);
                 }
                 None
             }
@@ -330,12 +330,17 @@ impl<'n> Described<'n> {
         object
     }
 
-    /// The field of a heap block that these accesses touch. `allocation` is the block's stack.
-    fn field(&mut self, block: &Object, accesses: [&Witness; 2], allocation: &[u64]) -> Option<SourceName> {
-        let stacks = accesses.map(|witness| self.stack(&witness.stack, true));
-        let callers = accesses.iter().flat_map(|witness| witness.stack.iter().take(FIELD_FRAMES));
-        let code = Vec::from_iter(callers.chain(allocation.iter().take(FIELD_FRAMES)).copied());
-        self.symbols.heap_field(&code, &stacks, block.size, block.offset)
+    /// The field at an offset in a heap block of a size. Each of its `uses` is a stack, with whether that begins at a site.
+    pub(crate) fn field(&mut self, (size, offset): (u64, u64), uses: &[(&[u64], bool)], allocation: &[u64]) -> Option<SourceName> {
+        let stacks = Vec::from_iter(uses.iter().map(|(stack, of_site)| self.stack(stack, *of_site)));
+        let all = uses.iter().map(|(stack, _)| *stack).chain([allocation]);
+        let code = Vec::from_iter(all.flat_map(|stack| stack.iter().take(FIELD_FRAMES)).copied());
+        self.symbols.heap_field(&code, &stacks, size, offset)
+    }
+
+    /// The memory that a lock or a similar object is in.
+    pub(crate) fn memory_of(&self, object: ObjectId) -> Option<&'n Memory> {
+        self.context.objects.get(&object)
     }
 
     /// The local variable at an address, in one of these frames.

@@ -6,6 +6,7 @@
 //! Of a long story the beginning, what is around the two decisive events, and the end are told; what is between is
 //! counted. Each distinct stack is symbolised once, so the cost is that of a few passes over the steps.
 
+mod fields;
 mod folding;
 mod sentences;
 
@@ -149,6 +150,8 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             first: first as u32 + 1,
             second: second as u32 + 1,
             outcome: match swap.outcome {
+                // Such runs are ended after their first rounds.
+                deadheat_confirm::Outcome::Exit(0) if shown.plan.extension.second.max_steps > 0 => "the program goes on".into(),
                 deadheat_confirm::Outcome::Exit(0) if is_judged_by_harness(&shown.run) => "the test passes".into(),
                 _ => ending(&swap.outcome),
             },
@@ -168,6 +171,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         event.locks = locks.iter().map(|held| teller.described.lock(held)).collect();
         event.stack = teller.stack(&story.steps[step]);
     }
+    let fields = fields::of(&mut teller.described, &events, &story.steps);
     let tasks = tasks::traced(&mut teller.described, &story.details, &events);
     Some(finding::Story {
         preemptions: story.preemptions(),
@@ -183,6 +187,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         events,
         threads,
         tasks,
+        fields,
     })
 }
 

@@ -2,8 +2,9 @@
 
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
-use deadheat_confirm::Records;
+use deadheat_confirm::candidate::Shown;
 use deadheat_model::ObjectId;
+use deadheat_report::object_name::Name;
 use deadheat_report::weak::{Change, Operation, StaleRead, WeakMemory};
 use deadheat_wire::weak::AtomicOperation;
 
@@ -12,15 +13,13 @@ const MAX_READS: usize = 16;
 
 impl Names<'_> {
     /// `None` if the run has no stale read and no spurious failure.
-    pub fn weak_memory(&mut self, records: &Records) -> Option<WeakMemory> {
+    pub fn weak_memory(&mut self, shown: &Shown) -> Option<WeakMemory> {
+        let records = &shown.run.records;
         let weak = records.weak.as_ref().filter(|weak| !weak.reads.is_empty())?;
         let context = Context::of(records, 0);
         let mut described = self.of(&context);
         let reads = weak.reads.iter().take(MAX_READS).map(|read| StaleRead {
-            variable: described.named(ObjectId {
-                address: read.load.address,
-                generation: 0,
-            }),
+            variable: variable(&mut described, read.load.address, shown),
             load: operation(&mut described, &read.load),
             missed: read.missed.as_ref().map(|store| operation(&mut described, store)),
             value: read.value,
@@ -42,6 +41,15 @@ impl Names<'_> {
             tested: !strengthening.is_empty(),
             strengthening,
         })
+    }
+}
+
+/// The name of an atomic. Only the steps of a trace know the memory of one that is on a stack.
+fn variable(described: &mut Described<'_>, address: u64, shown: &Shown) -> Name {
+    let mut steps = shown.story.iter().flat_map(|story| &story.steps);
+    match steps.find(|step| step.access.is_some_and(|access| access.bytes.start == address)) {
+        Some(step) => described.name(address, &step.memory),
+        None => described.named(ObjectId { address, generation: 0 }),
     }
 }
 

@@ -220,6 +220,13 @@ impl Suspicion {
 }
 
 impl Candidate {
+    /// Whether a prebuilt library frees the memory, and no run has left that unordered. Every statement that uses a block has such a
+    /// pair, and no thread is postponed at the `free`, so these pairs share their tries.
+    pub fn is_ordered_library_free(&self) -> bool {
+        let sites = [&self.pair.first, &self.pair.second].map(|witness| witness.access.site);
+        !self.precise && sites.contains(&SiteId::LIBRARY_FREE)
+    }
+
     fn new(first: Statement, second: Statement, pair: Pair, context: Arc<Context>, sites: &SiteIndex) -> Candidate {
         let (a, b) = (sites.copies(&first), sites.copies(&second));
         let targets = Targets {

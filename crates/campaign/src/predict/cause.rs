@@ -113,7 +113,10 @@ pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
                 .all(|witness| matches!(witness.access.kind, SiteKind::Write | SiteKind::AtomicStore)),
         });
     }
-    arranged(&ranks)
+    let mut order = arranged(&ranks);
+    let frees = Vec::from_iter(order.alone.extract_if(.., |index| candidates[*index].is_ordered_library_free()));
+    order.together.extend(frees.chunks(MOST_TOGETHER).map(<[usize]>::to_vec));
+    order
 }
 
 impl Order {

@@ -33,7 +33,7 @@ impl Names<'_> {
         match &case.shown {
             Some(shown) => {
                 self.shown_race(candidate, case, shown, &mut finding);
-                finding.weak_memory = self.weak_memory(&shown.run.records);
+                finding.weak_memory = self.weak_memory(shown);
                 finding.story = crate::findings::story::of(self, shown);
                 if case.is_sequential && case.met == 0 {
                     finding.channel = self.channel(candidate);

@@ -109,7 +109,7 @@ pub fn again(stage: &Stage, execution: &Execution) -> Result<Again, ReplayError>
     Ok(Again { by_policy, by_schedule })
 }
 
-/// Whether the two accesses that an execution was directed at met in a repetition.
-pub fn pair_met(execution: &Execution, run: &Run) -> bool {
-    matches!(&execution.plan.mode, Mode::Confirm(pair) if meetings(pair, run).next().is_some())
+/// Whether the two accesses that an execution was directed at met in a repetition, or were unordered in it.
+pub fn pair_shown(execution: &Execution, run: &Run) -> bool {
+    matches!(&execution.plan.mode, Mode::Confirm(pair) if meetings(pair, run).next().is_some() || deadheat_confirm::candidate::unordered(pair, run).is_some())
 }

@@ -13,6 +13,7 @@ use crate::run::records::Records;
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{Case, meetings};
 use crate::verdict::judge::Judge;
+use crate::verdict::replay;
 use crate::verdict::together::joined;
 use deadheat_model::Evidence;
 use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
@@ -118,12 +119,23 @@ impl Judge<'_> {
         if Outcome::of(&run).inconclusive() {
             return Ok(());
         }
-        let Some(hash) = self.repeated(&plan, &run)? else {
+        let Some(hash) = run.records.schedule_hash() else {
             return Ok(());
         };
-        for case in cases.iter_mut().filter(|case| shows(case, &run)) {
+        let again = replay::by_policy(self.executor, &plan, hash)?;
+        let varies = !again.same();
+        // A process that talks to another one may be faster or slower the next time. Then the repetition must show the pair too.
+        let stands = |case: &Case| !varies || !run.records.children.is_empty() && shows(case, again.run());
+        let is_alike = Outcome::of(again.run()).alike(&Outcome::of(&run));
+        for case in cases
+            .iter_mut()
+            .filter(|case| is_alike && shows(case, &run) && stands(case))
+        {
             (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
-            case.shown = Some(Shown::new(Evidence::Unordered, plan.clone(), run.clone(), hash));
+            case.shown = Some(Shown {
+                varies,
+                ..Shown::new(Evidence::Unordered, plan.clone(), run.clone(), hash)
+            });
         }
         Ok(())
     }

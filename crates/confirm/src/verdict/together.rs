@@ -43,6 +43,7 @@ impl Judge<'_> {
         if let Policy::RaceDirected { last, .. } = &mut plan.policy {
             *last = Some(held);
         }
+        plan.extension.third.first_patience = cases.first().map_or(0, |case| case.run_steps);
         self.run_for_proofs(cases, &plan).map(drop)
     }
 
@@ -59,10 +60,11 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Follows every other try with a run that is also directed at [`Case::may_follow`]. If one access happens only because of that
+    /// From the fourth try on, follows every other one with a run that is also directed at [`Case::may_follow`]. If one access happens only because of that
     /// race, the pair cannot meet. It is unordered just when its thread was paused there, since it then enters no library in between.
     pub(super) fn prove_after_other_race(&self, case: &mut Case) -> Result<(), RunError> {
-        let Some(other) = case.may_follow.clone().filter(|_| case.hits == 0 && case.tries.is_multiple_of(2)) else {
+        let is_due = case.hits == 0 && case.tries > 2 && case.tries.is_multiple_of(2);
+        let Some(other) = case.may_follow.clone().filter(|_| is_due) else {
             return Ok(());
         };
         let mut both = joined(&[&mut Case::new(case.targets.clone()), &mut Case::new(other)]);

@@ -283,8 +283,12 @@ fn of_varying(name: &str, finding: &Finding, again: &replay::Again, execution: &
     for (how, repetition) in ["from its seed", "following its recorded switches"].iter().zip(runs) {
         let Some(repetition) = repetition else { continue };
         tell(how, repetition, execution.schedule_hash);
-        if replay::pair_met(execution, repetition.run()) {
-            anstream::eprintln!("deadheat: {name}: both threads were paused at these accesses again");
+        if replay::pair_shown(execution, repetition.run()) {
+            let how = match repetition.run().records.meetings.is_empty() {
+                true => "nothing ordered these accesses",
+                false => "both threads were paused at these accesses",
+            };
+            anstream::eprintln!("deadheat: {name}: {how} again");
             return ExitCode::SUCCESS;
         }
         if finding.accesses.is_empty() && finding.harm.is_some() && Outcome::of(repetition.run()).as_harm() == finding.harm {

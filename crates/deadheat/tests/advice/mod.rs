@@ -1,6 +1,7 @@
 //! A report names the place to fix, and gives only advice that is right.
 
 use crate::programs::Place;
+use crate::snapshots::assert_advice;
 
 /// The text of a default hunt in one of the programs here.
 macro_rules! report {
@@ -33,6 +34,7 @@ fn advice(report: &str) -> Vec<&str> {
 #[test]
 fn a_lock_whose_use_would_deadlock_is_not_recommended() {
     let report = report!("advice_names_callers_lock.c");
+    assert_advice("advice_names_callers_lock", &report);
     let [advice] = advice(&report)[..] else {
         panic!("{report}")
     };
@@ -48,6 +50,7 @@ fn a_lock_whose_use_would_deadlock_is_not_recommended() {
 #[test]
 fn only_the_orderings_that_are_needed_are_recommended() {
     let report = report!("advice_names_static_guard.cpp");
+    assert_advice("advice_names_static_guard", &report);
     let advice = advice(&report);
     assert_eq!(advice.len(), 3, "{report}");
     for (advice, line) in advice.iter().zip(["line 30", "line 32", "line 37"]) {
@@ -58,6 +61,7 @@ fn only_the_orderings_that_are_needed_are_recommended() {
 #[test]
 fn a_fault_in_an_atomic_operation_has_its_own_frame() {
     let report = report!("crash_in_counter_chain.c");
+    assert_advice("crash_in_counter_chain", &report);
     assert_has(
         &report,
         &["in peek at line 10", "in total at line 14", "in scrape at line 17"],
@@ -68,6 +72,7 @@ fn a_fault_in_an_atomic_operation_has_its_own_frame() {
 #[test]
 fn a_fatal_message_in_a_long_loop_has_its_callers_and_a_short_trace() {
     let report = report!("fatal_log_hides_caller.c");
+    assert_advice("fatal_log_hides_caller", &report);
     assert_has(
         &report,
         &[
@@ -82,6 +87,7 @@ fn a_fatal_message_in_a_long_loop_has_its_callers_and_a_short_trace() {
 #[test]
 fn the_wait_of_an_idle_worker_is_not_blamed() {
     let report = report!("idle_workers_take_the_blame.c");
+    assert_advice("idle_workers_take_the_blame", &report);
     let [advice] = advice(&report)[..] else {
         panic!("{report}")
     };
@@ -91,6 +97,7 @@ fn the_wait_of_an_idle_worker_is_not_blamed() {
 #[test]
 fn a_hang_in_the_default_schedule_shows_the_read_and_the_write_that_it_missed() {
     let report = report!("stop_skipped_before_start.c");
+    assert_advice("stop_skipped_before_start", &report);
     assert_has(
         &report,
         &[

@@ -9,7 +9,17 @@ const GOOGLETEST: [&str; 3] = ["-O1", "-lgtest_main", "-lgtest"];
 
 /// The text without what depends on the machine and on the length of the search.
 fn stable(text: &str, place: &Place) -> String {
-    let text = text.replace(place.join("").to_str().unwrap(), "");
+    without_varying(text.replace(place.join("").to_str().unwrap(), ""))
+}
+
+/// Compares the only finding of a report on one of the programs in `advice` with its snapshot.
+pub fn assert_advice(program: &str, report: &str) {
+    assert_eq!(report.matches("\n  again: ").count(), 1, "{report}");
+    let finding = report.split("  again: ").next().unwrap();
+    assert_snapshot(&format!("advice/{program}.txt"), &without_varying(finding.into()));
+}
+
+fn without_varying(text: String) -> String {
     let varying = [
         (r"0x[0-9a-f]{6,}", "ADDRESS"),
         (r"(?m)^  reproduced .*\n", ""),

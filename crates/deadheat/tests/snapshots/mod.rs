@@ -8,6 +8,7 @@ mod findings;
 mod help;
 mod hunts;
 
+pub use causes::assert_advice;
 use std::path::{Path, PathBuf};
 
 fn file(name: &str) -> PathBuf {

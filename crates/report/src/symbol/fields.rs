@@ -22,6 +22,8 @@ pub(super) struct Candidate {
     pub name: SourceName,
     /// Whether the type has the size of the block.
     pub is_exact: bool,
+    /// Whether the block is much larger. Any small type fits such a block, as an element of an array.
+    pub is_part: bool,
 }
 
 /// The candidate that the words of these source lines confirm, unless others contradict it. `lines` is empty if the source is missing.
@@ -32,7 +34,11 @@ pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option
     }
     let fields = |candidate: &Candidate| candidate.name.name.split_once('.').unwrap_or_default().1.to_owned();
     let is_named = |word: &str| lines.iter().any(|line| words(line).any(|own| own == word));
-    candidates.retain(|candidate| words(&fields(candidate)).any(is_named) || lines.is_empty() && candidate.is_exact);
+    let is_selected = |word: &str| lines.iter().any(|line| selects(line, word));
+    candidates.retain(|candidate| match candidate.is_part {
+        true => words(&fields(candidate)).any(is_selected),
+        false => words(&fields(candidate)).any(is_named) || lines.is_empty() && candidate.is_exact,
+    });
     if candidates.iter().any(|candidate| candidate.is_exact) {
         candidates.retain(|candidate| candidate.is_exact);
     }
@@ -42,6 +48,15 @@ pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option
     let agrees =
         |other: &Candidate| last_field(other) == last_field(first) && (other.is_exact || other.name == first.name);
     candidates.iter().all(agrees).then(|| first.name.clone())
+}
+
+/// Whether a line has `.member` or `->member`, and does not only follow that as a pointer.
+fn selects(line: &str, member: &str) -> bool {
+    line.match_indices(member).any(|(at, _)| {
+        let (before, after) = (&line[..at], &line[at + member.len()..]);
+        let goes_on = after.starts_with("->") || after.starts_with(|c: char| c.is_alphanumeric() || c == '_');
+        (before.ends_with('.') || before.ends_with("->")) && !goes_on
+    })
 }
 
 impl Variables {
@@ -64,6 +79,7 @@ impl Variables {
             candidates.extend(names.map(|name| Candidate {
                 name,
                 is_exact: rest == 0,
+                is_part: rest > MAX_HEADER,
             }));
         }
         candidates
@@ -138,4 +154,14 @@ fn member_types(unit: &Unit, structure: &Entry) -> Vec<UnitOffset> {
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_variable_or_a_followed_pointer_is_no_selected_member() {
+        let line = "priv->last = clock->inner->slots[at].state_word;";
+        let selected = ["priv", "last", "inner", "slots", "state"].map(|word| super::selects(line, word));
+        assert_eq!(selected, [false, true, false, true, false]);
+    }
 }

@@ -5,7 +5,7 @@ use crate::finding::{Access, Finding, Frame};
 use crate::options::Options;
 use crate::proof::evidence;
 use crate::{hint, test_result, words};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt::{Result, Write};
 
 /// The most further entries that are listed, without and with `--verbose`.
@@ -40,13 +40,46 @@ pub fn write(out: &mut String, entries: &[Finding], options: &Options) -> Result
     writeln!(out, "  again: {}", paint(BOLD, command))
 }
 
+/// The user's functions in which an entry is placed.
+fn functions(entry: &Finding) -> Vec<String> {
+    let of_access = |access: &Access| access.user_frames().into_iter().next().map(|frame| frame.function);
+    let own = entry.location().map(|frame| frame.function.clone());
+    entry.accesses.iter().filter_map(of_access).chain(own).collect()
+}
+
+/// Without `verbose`, only the entries that are in further functions get a line.
 fn further_entries(out: &mut String, main: &Finding, others: &[Finding], verbose: bool) -> Result {
-    if !others.is_empty() {
-        let likely = if main.origin.is_none() { "likely " } else { "" };
-        writeln!(out, "  {likely}of the same cause (`--format json` has each in full):")?;
+    let mut known = HashSet::<String>::from_iter(functions(main));
+    let mut is_news = |entry: &&Finding| {
+        let before = known.len();
+        known.extend(functions(entry));
+        verbose || known.len() > before
+    };
+    let listed = Vec::from_iter(
+        others
+            .iter()
+            .filter(&mut is_news)
+            .take(MAX_ENTRIES[usize::from(verbose)]),
+    );
+    let likely = if main.origin.is_none() { "likely " } else { "" };
+    match (others.len(), listed.len()) {
+        (0, _) => return Ok(()),
+        (1, 0) => {
+            return writeln!(
+                out,
+                "  {likely}of the same cause: {} in the same functions",
+                others[0].id
+            );
+        }
+        (all, 0) => {
+            return writeln!(
+                out,
+                "  {likely}of the same cause: {all} more entries in the same functions"
+            );
+        }
+        _ => writeln!(out, "  {likely}of the same cause (`--format json` has each in full):")?,
     }
-    let limit = MAX_ENTRIES[usize::from(verbose)];
-    for entry in others.iter().take(limit) {
+    for entry in &listed {
         let head = format!("{} {}", entry.id, words::verdict(entry.verdict));
         let place = |a: &Access| a.user_frames().first().map_or_else(|| a.place(), Frame::place);
         let access = |a: &Access| format!("{} at {}", words::access(a.kind), place(a));
@@ -59,7 +92,7 @@ fn further_entries(out: &mut String, main: &Finding, others: &[Finding], verbose
         let head = paint(colour(entry.verdict), head);
         writeln!(out, "    {head}  {places}{}", failure.unwrap_or_default())?;
     }
-    match others.len().saturating_sub(limit) {
+    match others.len() - listed.len() {
         0 => Ok(()),
         more => writeln!(out, "    {}", paint(DIM, format!("and {more} more"))),
     }

@@ -133,7 +133,8 @@ impl Details<'_> {
             if !waiting.locks.is_empty() {
                 line += &format!("; {}", self.locks(&waiting.locks));
             }
-            if blocked.contains(waiting) || self.verbose {
+            // Beside a race, the threads that wait are only its consequence.
+            if blocked.contains(waiting) && finding.accesses.is_empty() || self.verbose {
                 self.stack(line, &waiting.stack)?;
             } else {
                 let at = user_frame(&waiting.stack).map(|frame| format!(" ({})", frames::at(frame).trim_start()));

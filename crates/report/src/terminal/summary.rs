@@ -80,7 +80,10 @@ fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
     };
     match (report.count(Verdict::Suspected) - report.count(Verdict::Timing)).saturating_sub(observed) {
         0 => write!(out, "{totals}"),
-        suspected if options.suspected || report.findings.iter().all(Finding::is_listed_by_default) => {
+        suspected
+            if options.suspected
+                || (real == 0 || options.verbose) && report.findings.iter().all(Finding::is_listed_by_default) =>
+        {
             write!(out, "{totals}, {suspected} suspected")
         }
         suspected => write!(out, "{totals}, {suspected} suspected (--suspected lists them)"),

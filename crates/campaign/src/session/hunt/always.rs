@@ -30,7 +30,7 @@ impl Subject<'_> {
         &self,
         other_runs: u32,
         cases: &[Case],
-        passing: Option<Shown>,
+        (repeated, passing): (Option<BadRun>, Option<Shown>),
         phase: &PhaseOne,
     ) -> Option<AlwaysBad> {
         let outcome = self.baseline.always_fails()?.clone();
@@ -50,7 +50,7 @@ impl Subject<'_> {
         if cases.iter().any(laid) {
             return None;
         }
-        let mut bad = self.always_bad(outcome, harm)?;
+        let mut bad = repeated.or_else(|| self.always_bad(outcome, harm))?;
         let known = self.store.findings(self.input.program, self.input.hash());
         let crash = bad_end::crash(&mut Names::new(&phase.sites), &bad);
         if bad_end::is_laid(&crash, &known.unwrap_or_default()) {
@@ -73,19 +73,13 @@ impl Subject<'_> {
             }
         }
         let stage = self.executor();
-        let minimiser = Minimiser {
-            executor: stage,
-            runs: 0,
-            stop: &|| stage.stopped(),
-            averts: false,
-            is_harness: &|run, process, step| is_harness(&phase.sites, run, process, step),
-            harm: &|_| None,
-        };
         let Some(good) = passing else {
-            self.or_note(minimisation::shortened(minimiser, &mut bad));
             return Some(AlwaysBad::Crash(bad));
         };
-        let averted = minimisation::averted(minimiser, &mut bad, &good);
+        let averted = match bad.shown.story {
+            Some(_) => Ok(None),
+            None => self.with_minimiser(phase, |minimiser| minimisation::averted(minimiser, &mut bad, &good)),
+        };
         let averted = averted.unwrap_or_else(|error| {
             self.note_error(error);
             None
@@ -97,6 +91,27 @@ impl Subject<'_> {
         let command = self.input.command();
         self.note(BaselineNotice::OtherSchedulePasses { harm, token, command }.into());
         Some(AlwaysBad::Schedule(bad))
+    }
+
+    /// Repeats a crash of all ordinary runs, and looks for it in the first rounds of a long test. The search that follows may use up the budget.
+    pub(super) fn repeat_ordinary_crash(&self, phase: &PhaseOne) -> Option<BadRun> {
+        let is_crash = |outcome: &&Outcome| !matches!(outcome, Outcome::Exit(_)) && !outcome.was_asked_for();
+        let outcome = self.baseline.always_fails().filter(is_crash).filter(|_| !self.stop())?;
+        let mut bad = self.always_bad(outcome.clone(), outcome.as_harm()?)?;
+        self.or_note(self.with_minimiser(phase, |minimiser| minimisation::shortened(minimiser, &mut bad)));
+        Some(bad)
+    }
+
+    fn with_minimiser<R>(&self, phase: &PhaseOne, work: impl FnOnce(Minimiser<'_>) -> R) -> R {
+        let executor = self.executor();
+        work(Minimiser {
+            executor,
+            runs: 0,
+            stop: &|| executor.stopped(),
+            averts: false,
+            is_harness: &|run, process, step| is_harness(&phase.sites, run, process, step),
+            harm: &|_| None,
+        })
     }
 
     /// The end of the ordinary runs as an execution that shows itself.

@@ -27,7 +27,7 @@ impl Findings {
         subject.note_missing_detection(&self.phase);
         self.races
             .rank(subject, &mut self.phase, Some(Allowance::Limited(1)), true, allowance);
-        self.failures.judge_baseline(subject);
+        self.failures.judge_baseline(subject, &self.phase);
         if subject.directs() {
             subject.or_note(self.prove_dropped_failure(subject));
             self.conclude_stalls(subject, allowance);
@@ -42,10 +42,10 @@ impl Findings {
         subject.note_limits(&mut self, progress);
         let misuses = subject.judge_misuses();
         self.failures.judge_ordinary_uses(subject);
-        let passing = self.failures.passing.take();
+        let ordinary = (self.failures.ordinary_crash.take(), self.failures.passing.take());
         let (mut judged, mut phase) = self.join(subject);
         judged.misuses = misuses;
-        match subject.fails_always(progress.random_runs, &judged.cases, passing, &phase) {
+        match subject.fails_always(progress.random_runs, &judged.cases, ordinary, &phase) {
             Some(AlwaysBad::Schedule(always)) => judged.bad.push(always),
             Some(AlwaysBad::Crash(always)) => judged.crash = Some(always),
             None => {}

@@ -20,6 +20,8 @@ pub(super) struct Failures {
     pub by_random: usize,
     /// A repeated run that passes, if every baseline run fails.
     pub passing: Option<Shown>,
+    /// The crash of every baseline run, repeated.
+    pub ordinary_crash: Option<BadRun>,
     /// For each use of a freed block in the baseline runs, the repetition that showed it, if it did.
     pub ordinary_uses: Vec<Option<BadRun>>,
     pub freed_uses: FreedUseProofs,
@@ -69,18 +71,19 @@ impl Failures {
     }
 
     /// Keeps the deadlock and the misuses of the baseline runs. A deadlock is one although they show it too.
-    pub fn judge_baseline(&mut self, subject: &Subject<'_>) {
+    pub fn judge_baseline(&mut self, subject: &Subject<'_>, phase: &PhaseOne) {
         let is_due = subject.options.extent != Extent::Detect && subject.has_baseline();
         if is_due && !std::mem::replace(&mut self.has_judged_baseline, true) {
             let examined = subject.examine_stopped_baseline();
             self.proven
                 .extend(subject.or_note(examined.and_then(|()| subject.judge().ordinary_deadlock())));
+            self.ordinary_crash = subject.repeat_ordinary_crash(phase);
         }
     }
 
     /// Repeats the failures of the search's runs that are new, and the misuses and the uses of freed blocks.
     pub fn judge(&mut self, subject: &Subject<'_>, phase: &PhaseOne) {
-        self.judge_baseline(subject);
+        self.judge_baseline(subject, phase);
         if std::mem::take(&mut self.has_unjudged_runs) {
             subject.judge_misuses();
         }

@@ -181,7 +181,11 @@ impl Races {
         };
         let is_open = |case: &&mut Case| case.shown.is_none() && case.settled.is_none() && !subject.stop();
         let tries = Effort::Quick.least_tries(due.len());
-        for case in cases.iter_mut().filter(is_open) {
+        let alone = cases
+            .iter_mut()
+            .zip(&due)
+            .filter(|(_, candidate)| !candidate.is_ordered_library_free());
+        for case in alone.map(|(case, _)| case).filter(is_open) {
             judge.prove_in_tries(case, tries, |plan| Scope::Beginning.apply(plan))?;
             // If the start-up is most of a run, its beginning is no cheaper than the whole.
             self.has_tried_library_pairs |= account.spent() / Cost::from(tries) < whole / 2;
