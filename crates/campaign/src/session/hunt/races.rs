@@ -194,10 +194,14 @@ impl Races {
             }
         }
         if let Some(Candidate { pair, .. }) = due.first().filter(|_| self.has_tried_library_pairs) {
-            for witness in [&pair.first, &pair.second] {
-                let mut open = Vec::from_iter(cases.iter_mut().filter(is_open));
-                if !open.is_empty() {
-                    judge.prove_together(&mut open, witness.access.thread)?;
+            // Two pairs have a run each, which is better aimed than one that they share.
+            let are_two = cases.iter_mut().filter(is_open).count() == 2;
+            for (index, witness) in [&pair.first, &pair.second].into_iter().enumerate() {
+                match Vec::from_iter(cases.iter_mut().filter(is_open)).as_mut_slice() {
+                    [] => {}
+                    [first, ..] if are_two && index == 0 => judge.prove_in_tries(first, 1, |plan| plan)?,
+                    [.., last] if are_two => judge.prove_in_tries(last, 1, |plan| plan)?,
+                    open => judge.prove_together(open, witness.access.thread)?,
                 }
             }
         }
