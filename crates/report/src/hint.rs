@@ -152,8 +152,15 @@ fn deadlock(finding: &Finding) -> Option<String> {
     let at = |waiting: &Waiting| Call::of(&waiting.stack, true).map(|call| call.at.place());
     let is_for_lock = |waiting: &&Waiting| waiting.holder.is_some() && !words::is_join(waiting);
     if let Some(again) = cycle.iter().find(|waiting| holds_wanted(finding, waiting)) {
+        let remedy = "lock it only once, at the first place, for writing if either use writes";
+        let is_plain = again.wants.kind() == "mutex" || again.wants.kind() == "spin lock";
+        let remedy = if is_plain {
+            "lock it only once, at the first place"
+        } else {
+            remedy
+        };
         return Some(format!(
-            "at {} the thread locks what it holds already; unlock it first, or reuse the lock that is held",
+            "at {} the thread locks what it holds already; {remedy}, and unlock it once",
             at(again)?
         ));
     }

@@ -15,6 +15,8 @@ use deadheat_wire::record::{Held, Meeting, Memory, Step, StepKind, Witness};
 
 /// The most locks that are tried.
 const MAX_LOCKS: usize = 3;
+/// A race that makes the program fail gets this many times the runs.
+const FAILURE_FACTOR: u32 = 4;
 
 impl Judge<'_> {
     /// The remedy of the race that `shown` proves. Each one that is considered gets this many runs.
@@ -29,6 +31,12 @@ impl Judge<'_> {
         let targets = Targets {
             unordered: false,
             ..pair.clone()
+        };
+        // A failure may only need a window between two accesses, which a lock at each of them leaves open.
+        let runs = if Outcome::of(&shown.run).as_harm().is_some() {
+            FAILURE_FACTOR * runs
+        } else {
+            runs
         };
         let plans = || (0..runs).map(|number| self.rules.directed_or_walk(&targets, number));
         for (lock, lacking) in missing_locks(a, b).chain(missing_locks(b, a)).take(MAX_LOCKS) {

@@ -185,3 +185,41 @@ fn findings_are_numbered_in_the_order_of_the_report() {
     assert_has(&place.run(&["report"]).1, &["\nF1 harmful"]);
     assert_has(&place.run(&["replay", "F1"]).1, &["F1: abort", "repeated exactly"]);
 }
+
+#[test]
+fn advice_names_every_place_that_must_change() {
+    let cases = [
+        (
+            include_str!("../../../../cases/c/summary/function_pointer.c"),
+            "the one at p.c:21:5 does not",
+        ),
+        (
+            include_str!("../../../../cases/c/parallel/not_all_joined.c"),
+            "; do the same at p.c:18:10",
+        ),
+        (
+            include_str!("../../../../cases/c/deadlock/rwlock_upgrade.c"),
+            "for writing if either use writes",
+        ),
+    ];
+    for (number, (source, part)) in cases.into_iter().enumerate() {
+        let place = Place::new(&format!("advice-places-{number}"));
+        place.build_with("cc", "p.c", source, &["-O1"]);
+        assert_has(
+            &advice(&place.run(&["hunt", "--budget", "10m", "./p"]).1).concat(),
+            &[part],
+        );
+    }
+}
+
+#[test]
+fn a_lock_that_leaves_the_failure_is_not_recommended() {
+    let place = Place::new("advice-window");
+    let source = include_str!("../../../../cases/rust/collections/vector.rs");
+    place.write("vector.rs", source);
+    let mut rustc = std::process::Command::new(crate::programs::dist().join("bin/deadheat"));
+    rustc.args(["rustc", "-g", "-Copt-level=1", "--edition=2021", "vector.rs"]);
+    assert!(rustc.current_dir(place.join(".")).status().unwrap().success());
+    let (_, report) = place.run(&["hunt", "--budget", "10m", "./vector"]);
+    assert!(report.contains("F1 harmful") && advice(&report).is_empty(), "{report}");
+}

@@ -6,7 +6,7 @@ use crate::finding::{Access, ChannelAtomics, Finding, Frame, Lock, LockRemedy};
 use crate::frame::is_same_place;
 use crate::text::who;
 use crate::{dependency, weak, words};
-use deadheat_model::AccessKind;
+use deadheat_model::{AccessKind, Verdict};
 use std::collections::BTreeSet;
 
 fn place(access: &Access) -> String {
@@ -64,7 +64,34 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         false => "hold one mutex around both calls",
     };
     let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
-    untested(text)
+    untested(text + &further_accesses(finding, others, |_| true))
+}
+
+/// The end of advice that must be applied to further entries too: to those of their accesses that pass the test. Data that only passes
+/// through a race needs no change.
+fn further_accesses(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> String {
+    const MAX_PLACES: usize = 3;
+    let line = |access: &Access| {
+        access
+            .user_frames()
+            .first()
+            .map(|frame| (frame.file.clone(), frame.line))
+    };
+    let mut known = BTreeSet::from_iter(main.accesses.iter().map(line));
+    let races = others
+        .iter()
+        .filter(|entry| entry.channel.is_none() && entry.verdict > Verdict::Suspected);
+    let accesses = races.flat_map(|entry| &entry.accesses).filter(|access| test(access));
+    let places = Vec::from_iter(accesses.filter(|access| known.insert(line(access))).map(place));
+    match places.len() {
+        0 => String::new(),
+        1..=MAX_PLACES => format!("; do the same at {}", places.join(", ")),
+        all => format!(
+            "; do the same at {} and {} more",
+            places[..MAX_PLACES].join(", "),
+            all - MAX_PLACES
+        ),
+    }
 }
 
 /// The remedy of a race whose accesses never meet, because the second waits for an atomic that does not order them.
@@ -167,12 +194,23 @@ fn holds(access: &Access, lock: &Lock) -> bool {
 /// The tested remedy of one entry of a finding.
 fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
     let LockRemedy { thread, lock, unlock } = entry.lock_remedy.as_ref()?;
-    let here = place(entry.accesses.iter().find(|access| access.thread.number == *thread)?);
+    let lacking = entry.accesses.iter().find(|access| access.thread.number == *thread)?;
+    let here = place(lacking);
     let name = format!("{} {}", lock.kind, lock.name);
     if !unlock.is_empty() {
         let unlocked = Call::of(unlock, true)?.at.place();
         return Some(untested(format!(
             "the other thread gets in because {name} is unlocked at {unlocked}; keep it locked for the access at {here}"
+        )));
+    }
+    // Both threads may be in one helper, and only a caller of it has the lock.
+    let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
+    let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
+    if place(holding) == here {
+        let (with, without) = callers.find(|(with, without)| !is_same_place(with, without))?;
+        let (with, without) = (with.place(), without.place());
+        return Some(tested(format!(
+            "the call at {with} holds {name}; the one at {without} does not, so lock it there too"
         )));
     }
     let accesses = others.iter().chain([&main]).flat_map(|entry| &entry.accesses);
@@ -181,8 +219,9 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         1 => format!("the access at {} holds", places.first()?),
         count => format!("{count} other accesses hold"),
     };
+    let further = further_accesses(entry, others, |access| !holds(access, lock));
     Some(tested(format!(
-        "{holders} {name}; the one at {here} does not, so lock it there too"
+        "{holders} {name}; the one at {here} does not, so lock it there too{further}"
     )))
 }
 
