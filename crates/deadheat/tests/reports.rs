@@ -37,10 +37,7 @@ fn locks_are_told_by_what_they_are_in() {
     place.build_with("c++", "opposite.cpp", OPPOSITE, &["-O1"]);
     let told = hunt(&place, "opposite");
     assert!(told.contains("waits for mutex `local.m`"), "{told}");
-    assert!(
-        told.contains("(offset 8 of a block of 48 bytes allocated at "),
-        "{told}"
-    );
+    assert!(told.contains("waits for mutex `Account.m`"), "{told}");
     assert!(told.contains("locks mutex `local.m`"), "{told}");
     // The user's own line is quoted, not the library's that locks.
     assert!(

@@ -365,7 +365,7 @@ const BOOKING: &str = "#include <pthread.h>\n\
 fn a_hunt_tries_what_the_scan_warns_of_beyond_what_runs_predict() {
     let place = Place::new("scan-and-hunt");
     place.build_with("cc", "booking.c", BOOKING, &["-O1"]);
-    let (status, told) = place.run(&["hunt", "--scan", "--suspected", "--runs", "8", "--", "./booking"]);
+    let (status, told) = place.run(&["hunt", "-v", "--scan", "--suspected", "--runs", "8", "--", "./booking"]);
     assert_eq!(status, 1, "{told}");
     // No schedule of phase 1 gets both threads past the test.
     let both = "real  read-write at booking.c:6:7, read-write at booking.c:6:7";

@@ -6,7 +6,7 @@
 mod race;
 
 use crate::call::{Call, Effect, is_statement};
-use crate::finding::{Event, Finding, Frame, Lock, Waiting};
+use crate::finding::{Event, Finding, Frame, Lock, Misuse, Waiting};
 use crate::frame::user_frame;
 use crate::text::who;
 use crate::{reading, words};
@@ -122,7 +122,7 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
     let hint = match (finding.kind, &finding.accesses[..], &finding.misuse) {
         _ if finding.verdict == Verdict::Suspected => None,
         _ if locking.as_ref().is_some_and(|hint| hint.basis != Basis::Observed) => None,
-        (_, _, Some(misuse)) => misused(misuse.kind).map(untested),
+        (_, _, Some(misuse)) => misused(misuse).map(untested),
         (FindingKind::DataRace, [first, second], _) => Some(race::hint(finding, first, second, others)),
         (FindingKind::Deadlock, ..) => deadlock(finding).map(untested).or_else(|| order(finding)),
         (FindingKind::LostWakeup | FindingKind::Hang, ..) => deadlock(finding)
@@ -167,7 +167,11 @@ fn deadlock(finding: &Finding) -> Option<String> {
     // A thread that waits for something other than a lock, and keeps a lock from another thread.
     for blocked in finding.threads.iter().filter(is_for_lock) {
         let holder = finding.threads.iter().find(|t| Some(t.thread.number) == blocked.holder);
-        if let Some(holder) = holder.filter(|holder| !is_for_lock(holder)) {
+        // Idle workers queue for a lock under which one of them waits for work. The next would only wait there too.
+        let function = |waiting: &Waiting| Call::of(&waiting.stack, true).map(|call| call.at.function);
+        let is_alike =
+            |holder: &Waiting| function(holder) == function(blocked) && holder.thread.start == blocked.thread.start;
+        if let Some(holder) = holder.filter(|holder| !is_for_lock(holder) && !is_alike(holder)) {
             let (thread, lock) = (who(holder.thread.number), &blocked.wants);
             return Some(format!(
                 "{thread} holds {lock} while it waits at {}, and {} needs it; unlock it before waiting",
@@ -178,7 +182,8 @@ fn deadlock(finding: &Finding) -> Option<String> {
     }
     let places: BTreeSet<String> = cycle.iter().filter_map(|waiting| at(waiting)).collect();
     if cycle.len() < 2 || !cycle.iter().all(is_for_lock) {
-        let is_in_library_lock = finding.kind == FindingKind::Deadlock && cycle.iter().all(|w| w.holder.is_none());
+        let is_in_library_lock =
+            finding.kind == FindingKind::Deadlock && matches!(&cycle[..], [only] if only.holder.is_none());
         let places = Vec::from_iter(places).join(" and ");
         return (is_in_library_lock && !places.is_empty())
             .then(|| format!("a lock that is still held blocks the call at {places}; drop other guards before it"));
@@ -191,6 +196,10 @@ fn deadlock(finding: &Finding) -> Option<String> {
             at(one)?,
             at(other)?
         ),
+        (_, 1) if cycle.iter().all(|waiting| is_reentered(waiting)) => format!(
+            "each thread holds one lock from {0} while it makes a call that comes to {0} for another; do not hold the lock during that call",
+            places.first()?
+        ),
         (_, 1) => format!(
             "the threads take the same locks in different orders at {}; take them in a fixed order, such as by address",
             places.first()?
@@ -199,6 +208,16 @@ fn deadlock(finding: &Finding) -> Option<String> {
             "the threads take their locks in a cycle; choose one order of these locks and keep to it everywhere".into()
         }
     })
+}
+
+/// Whether the function that waits has called itself, mostly through a callback. No order of locks can be chosen there.
+fn is_reentered(waiting: &Waiting) -> bool {
+    let Some(call) = Call::of(&waiting.stack, true) else {
+        return false;
+    };
+    let function = crate::names::function(&call.at.function);
+    let is_same = |frame: &&Frame| crate::names::function(&frame.function) == function && frame.file == call.at.file;
+    waiting.stack.iter().filter(is_same).count() > 1
 }
 
 fn holds_wanted(finding: &Finding, waiting: &Waiting) -> bool {
@@ -217,13 +236,36 @@ fn holds_wanted(finding: &Finding, waiting: &Waiting) -> bool {
 
 fn atomicity(finding: &Finding) -> Option<Hint> {
     let (before, after) = finding.split_steps()?;
+    let is_in_callee = fails_in_callee(finding, after);
     let (before, after) = (before.place(), after.place());
+    if is_in_callee {
+        return Some(observed(format!(
+            "another thread runs between {before} and {after}, and code in another file fails; if that is meant to be thread-safe, the bug is there"
+        )));
+    }
     let is_enough = !finding.story.as_ref()?.swap.as_ref()?.fails_later;
     is_enough.then(|| {
         tested(format!(
             "another thread runs between {before} and {after}; make them one critical section or one atomic operation"
         ))
     })
+}
+
+/// Whether the failure is in the file of a function that the decisive steps call, and not in that of their caller.
+fn fails_in_callee(finding: &Finding, caller: &Frame) -> bool {
+    let ended = finding
+        .ended_at
+        .as_ref()
+        .and_then(|end| user_frame(&end.stack))
+        .cloned();
+    let Some(failure) = crate::marks::first_panic(finding).or(ended) else {
+        return false;
+    };
+    let callees = |stack: &&[Frame]| {
+        let mut inner = stack.iter().take_while(|frame| frame.file != caller.file);
+        inner.any(|frame| is_statement(frame) && frame.file_name() == failure.file_name())
+    };
+    failure.file_name() != caller.file_name() && finding.swapped_stacks().iter().any(callees)
 }
 
 fn freed(finding: &Finding) -> Option<Hint> {
@@ -272,9 +314,16 @@ fn order(finding: &Finding) -> Option<Hint> {
     Some(observed(format!("this run fails because {early} comes before {late}")))
 }
 
-fn misused(kind: MisuseKind) -> Option<&'static str> {
+fn misused(misuse: &Misuse) -> Option<&'static str> {
     use MisuseKind::*;
-    Some(match kind {
+    let is_of_another = misuse
+        .other
+        .as_ref()
+        .is_some_and(|other| other.number != misuse.thread.number);
+    Some(match misuse.kind {
+        DestroyHeld | FreeHeld | StackOfHeld if is_of_another => {
+            "keep it alive until every thread that uses it has finished with it"
+        }
         UnlockByAnother => "unlock in the thread that locked; to pass a signal between threads, use a semaphore",
         UnlockUnlocked => "remove this unlock, or add the lock that is missing on this path",
         DestroyHeld | FreeHeld | StackOfHeld => "unlock it first, and wait until no other thread uses it",

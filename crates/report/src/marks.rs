@@ -26,13 +26,22 @@ struct Marks(Vec<Mark>);
 /// All marks of a finding.
 pub fn of(finding: &Finding) -> Vec<Mark> {
     let mut marks = Marks::default();
+    // Without a change of orderings, the accesses of a race say more than its stale reads.
+    if finding
+        .weak_memory
+        .as_ref()
+        .is_some_and(|weak| weak.strengthening.is_empty())
+    {
+        marks.accesses(&finding.accesses);
+    }
     marks.weak_memory(finding);
     if finding.accesses.is_empty() {
         marks.atomicity(finding);
         marks.misuse(finding);
+        // Threads that are stuck after a use of a freed block are its consequence.
+        marks.freed(finding);
         marks.waits(finding);
         marks.signal(finding);
-        marks.freed(finding);
         marks.decisive_steps(finding);
     } else {
         marks.accesses(&finding.accesses);
@@ -221,7 +230,7 @@ impl Marks {
                 _ => "updates an old value, and an earlier store replaces the result",
             };
             self.aside(
-                at(&read.load).as_ref(),
+                at(&read.load).as_ref().filter(|frame| !frame.of_system()),
                 read.load.thread,
                 format!("{} {what}", who(read.load.thread)),
             );
@@ -381,7 +390,7 @@ fn is_decided_in_dependency(finding: &Finding) -> bool {
 }
 
 /// Where the first panic was. Only its message says that, since a panic unwinds before the program ends.
-fn first_panic(finding: &Finding) -> Option<Frame> {
+pub(crate) fn first_panic(finding: &Finding) -> Option<Frame> {
     let harm = finding.harm.as_ref().filter(|harm| harm.kind == HarmKind::Panic)?;
     let earlier = finding.output.iter().find_map(|line| line.split_once(" panicked at "));
     let mut parts = earlier.map_or(harm.detail.as_str(), |(_, place)| place).split(':');

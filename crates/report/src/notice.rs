@@ -313,7 +313,20 @@ impl Limit {
 /// The notes to print. Without `verbose`, one note stands for all counters of internal limits.
 pub(crate) fn for_terminal(notices: &[Notice], verbose: bool) -> Vec<String> {
     let shown = notices.iter().filter(|notice| verbose || !notice.is_counter());
-    let mut notes: Vec<String> = shown.map(Notice::to_string).collect();
+    /// A longer replay token would fill the screen.
+    const MAX_TOKEN: usize = 400;
+    let text = |notice: &Notice| match notice {
+        Notice::Baseline(BaselineNotice::OtherSchedulePasses { harm, token, .. })
+            if token.len() > MAX_TOKEN && !verbose =>
+        {
+            format!(
+                "every baseline run fails ({}), but a run under another schedule passes; --verbose gives its replay command",
+                failure(harm)
+            )
+        }
+        _ => notice.to_string(),
+    };
+    let mut notes: Vec<String> = shown.map(text).collect();
     if notes.len() < notices.len() {
         let limits = count((notices.len() - notes.len()) as u64, "internal limit");
         notes.push(format!(

@@ -235,7 +235,8 @@ impl WeakMemory {
     /// What to do about spurious failures and wake-ups, line by line.
     pub fn remedies(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        if self.stale_reads.iter().any(StaleRead::is_spurious_failure) {
+        // Beside other weak behaviour, a spurious failure mostly only delays a thread that retries.
+        if !self.stale_reads.is_empty() && self.stale_reads.iter().all(StaleRead::is_spurious_failure) {
             lines.push("retry the compare-exchange in a loop, or use the strong one".into());
         }
         if self.stale_reads.iter().any(|read| read.load.action == Action::Wait) {

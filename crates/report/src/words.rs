@@ -54,9 +54,11 @@ pub fn waits(waiting: &Waiting) -> String {
 
 /// What a suspended task does: ``task 1 (`f`) is suspended, and waits for a lock that task 2 holds``.
 pub fn suspended(task: &Task) -> String {
+    let coroutine = task.stack.last().filter(|frame| !frame.file.ends_with(".rs"));
+    let function = coroutine.map_or(task.function.clone(), |frame| crate::names::function(&frame.function));
     let name = match task.number {
-        Some(number) => format!("task {number} ({})", task.function),
-        None => format!("task {}", task.function),
+        Some(number) => format!("task {number} ({function})"),
+        None => format!("task {function}"),
     };
     let holder = task.holder.as_ref().map(|holder| match holder.task.is_some() && holder.task == task.number {
         true => ", and waits for a lock that it holds itself".into(),

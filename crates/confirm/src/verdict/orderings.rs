@@ -2,6 +2,8 @@
 //!
 //! A change that forbids one execution often leaves a similar one. So the search is repeated under the change, and what it finds adds to
 //! the change, until it finds nothing. Then each ordering is left out in turn, and stays out if the search still finds nothing.
+//!
+//! Any change disturbs a recorded run. So finding nothing means something only if the same search finds it without a change.
 
 use crate::outcome::shown::Shown;
 use crate::run::{Run, RunError};
@@ -23,6 +25,8 @@ type Statement<'a> = &'a mut dyn FnMut(&AtomicOperation) -> Option<(NonZeroU64, 
 
 /// The most executions that add to a change. A finding with more gets no advice.
 const MAX_ROUNDS: usize = 12;
+/// The runs with random stale reads that must show the finding without a change.
+const MIN_CONTROL_HITS: usize = 2;
 /// The probabilities of a stale read and of a switch in the search, in 1/1024.
 const CHANCES: [u32; 3] = [1024, 512, 900];
 const SWITCHES: [u32; 4] = [30, 100, 300, 500];
@@ -69,6 +73,9 @@ impl Judge<'_> {
             };
             changes = more;
             search.known.push(plan);
+            if search.known.len() == 1 && !search.can_find()? {
+                return Ok(Vec::new());
+            }
             next = search.counterexample(&changes)?;
         }
         for index in (0..changes.len()).rev() {
@@ -138,6 +145,19 @@ impl Search<'_> {
             };
         }
         plan
+    }
+
+    /// Whether the runs with random stale reads show the finding often enough as the program is.
+    fn can_find(&self) -> Result<bool, RunError> {
+        let mut hits = 0;
+        for number in (0..self.runs).take_while(|_| !self.judge.executor.stopped()) {
+            let run = self.judge.executor.run(&self.under(&self.varied(number), &[]))?;
+            hits += usize::from((self.shows)(&run));
+            if hits == MIN_CONTROL_HITS {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// A run that shows the finding in spite of these changes.

@@ -117,7 +117,7 @@ fn fields_of_heap_blocks_are_named_and_a_missing_lock_is_tested() {
         "on field `Slot.state`",
         // A type of the same size is no reason to name a field.
         "on heap block of 16 bytes, offset 4",
-        "so lock it there too (tested)",
+        "so hold it there too",
     ];
     assert_has(&report, &parts);
 }
@@ -222,4 +222,27 @@ fn a_lock_that_leaves_the_failure_is_not_recommended() {
     assert!(rustc.current_dir(place.join(".")).status().unwrap().success());
     let (_, report) = place.run(&["hunt", "--budget", "10m", "./vector"]);
     assert!(report.contains("F1 harmful") && advice(&report).is_empty(), "{report}");
+}
+
+#[test]
+fn advice_allows_for_other_callers_callbacks_and_constructors() {
+    let place = Place::new("advice-callers");
+    place.build_with(
+        "c++",
+        "callers.cpp",
+        include_str!("callers.cpp"),
+        &["-O1", "-std=c++20"],
+    );
+    let hunt = |mode| place.run(&["hunt", "--budget", "10m", "--", "./callers", mode]).1;
+    let parts = ["if other callers hold it already", "keep this order of the two locks"];
+    assert_has(&advice(&hunt("helper")).concat(), &parts);
+    assert_has(
+        &advice(&hunt("callback")).concat(),
+        &["do not hold the lock during that call"],
+    );
+    let report = hunt("renewed");
+    assert!(
+        report.contains("data race") && !report.contains("atomic too"),
+        "{report}"
+    );
 }

@@ -223,7 +223,16 @@ fn distant<const N: usize>(name: &str, effort: &str, modes: [&str; N]) -> [Strin
     place.build_with("cc", "distant.c", include_str!("distant.c"), &flags);
     modes.map(|mode| {
         place
-            .run(&["test", "--effort", effort, "--budget=50s", "./distant", "--", mode])
+            .run(&[
+                "test",
+                "--effort",
+                effort,
+                "--budget=50s",
+                "-v",
+                "./distant",
+                "--",
+                mode,
+            ])
             .1
     })
 }

@@ -42,19 +42,32 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         );
         return untested(text);
     }
-    if let Some(early) = early.filter(|_| is_direct && failing.is_some_and(|order| !order.torn)) {
+    // Two calls that write fail because they overlap. A read may fail because of what it finds, also under a lock.
+    let has_read = pairs.iter().any(|(one, _)| one.kind == AccessKind::Read);
+    if let Some(early) = early.filter(|_| (is_direct || has_read) && failing.is_some_and(|order| !order.torn)) {
         let late = if early == first { second } else { first };
         let [early, late] = [early, late].map(|access| format!("{} at {}", who(access.thread.number), place(access)));
+        if !is_direct {
+            return observed(format!(
+                "this run fails because {early} comes before {late}, and nothing orders them"
+            ));
+        }
         return observed(format!(
             "this run fails because {early} comes before {late}, so making both accesses atomic is not enough"
         ));
     }
     if let Some((_, plain)) = pairs.iter().find(|(one, other)| one.atomic && !other.atomic) {
-        let text = format!(
-            "the other access is atomic; make the one at {} atomic too",
-            place(plain)
-        );
-        return untested(text);
+        // A library's plain access, such as that of a constructor or of `memset`, cannot be made atomic.
+        return match plain.is_direct() {
+            true => untested(format!(
+                "the other access is atomic; make the one at {} atomic too",
+                place(plain)
+            )),
+            false => observed(format!(
+                "the call at {} accesses an atomic as plain memory while another thread uses it",
+                place(plain)
+            )),
+        };
     }
     let remedy = match is_direct {
         true if pairs.iter().any(|(one, _)| one.kind == AccessKind::ReadWrite) => {
@@ -64,12 +77,12 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         false => "hold one mutex around both calls",
     };
     let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
-    untested(text + &further_accesses(finding, others, |_| true))
+    let further = further_places(finding, others, |_| true).map(|places| format!("; do the same at {places}"));
+    untested(text + &further.unwrap_or_default())
 }
 
-/// The end of advice that must be applied to further entries too: to those of their accesses that pass the test. Data that only passes
-/// through a race needs no change.
-fn further_accesses(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> String {
+/// The accesses of further entries that pass the test and need a change too. Data that only passes through a race needs none.
+fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> Option<String> {
     const MAX_PLACES: usize = 3;
     let line = |access: &Access| {
         access
@@ -84,13 +97,13 @@ fn further_accesses(main: &Finding, others: &[&Finding], test: impl Fn(&Access) 
     let accesses = races.flat_map(|entry| &entry.accesses).filter(|access| test(access));
     let places = Vec::from_iter(accesses.filter(|access| known.insert(line(access))).map(place));
     match places.len() {
-        0 => String::new(),
-        1..=MAX_PLACES => format!("; do the same at {}", places.join(", ")),
-        all => format!(
-            "; do the same at {} and {} more",
+        0 => None,
+        1..=MAX_PLACES => Some(places.join(", ")),
+        all => Some(format!(
+            "{} and {} more",
             places[..MAX_PLACES].join(", "),
             all - MAX_PLACES
-        ),
+        )),
     }
 }
 
@@ -205,12 +218,13 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
     }
     // Both threads may be in one helper, and only a caller of it has the lock.
     let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
+    let warning = nesting(lacking);
     let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
     if place(holding) == here {
         let (with, without) = callers.find(|(with, without)| !is_same_place(with, without))?;
         let (with, without) = (with.place(), without.place());
         return Some(tested(format!(
-            "the call at {with} holds {name}; the one at {without} does not, so lock it there too"
+            "the call at {with} holds {name}; the one at {without} does not, so hold it there too{warning}"
         )));
     }
     let accesses = others.iter().chain([&main]).flat_map(|entry| &entry.accesses);
@@ -219,10 +233,25 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         1 => format!("the access at {} holds", places.first()?),
         count => format!("{count} other accesses hold"),
     };
-    let further = further_accesses(entry, others, |access| !holds(access, lock));
+    let further = further_places(entry, others, |access| !holds(access, lock));
+    let further = further.map(|places| format!(", and at {places}")).unwrap_or_default();
+    // Runs show only the callers of the test, and none of those before the first thread starts.
+    let callers = match lacking.user_frames().len() {
+        0 | 1 => "",
+        _ => "; if other callers hold it already, lock it in this caller instead",
+    };
     Some(tested(format!(
-        "{holders} {name}; the one at {here} does not, so lock it there too{further}"
+        "{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}{warning}"
     )))
+}
+
+/// A lock that is added under another one makes a new lock order. Code that the test does not run may have the opposite one.
+fn nesting(lacking: &Access) -> String {
+    let warn = |held: &Lock| {
+        let held = words::lock(held);
+        format!("; that thread holds {held}, so unlock that first, or keep this order of the two locks everywhere")
+    };
+    lacking.locks.last().map(warn).unwrap_or_default()
 }
 
 fn locksets(locked: &Access, other: &Access) -> Option<Hint> {

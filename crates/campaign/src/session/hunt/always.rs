@@ -98,8 +98,13 @@ impl Subject<'_> {
         let is_crash = |outcome: &&Outcome| !matches!(outcome, Outcome::Exit(_)) && !outcome.was_asked_for();
         let outcome = self.baseline.always_fails().filter(is_crash).filter(|_| !self.stop())?;
         let mut bad = self.always_bad(outcome.clone(), outcome.as_harm()?)?;
-        self.or_note(self.with_minimiser(phase, |minimiser| minimisation::shortened(minimiser, &mut bad)));
+        self.shorten(&mut bad, phase);
         Some(bad)
+    }
+
+    /// See [`minimisation::shortened`].
+    pub(super) fn shorten(&self, bad: &mut BadRun, phase: &PhaseOne) {
+        self.or_note(self.with_minimiser(phase, |minimiser| minimisation::shortened(minimiser, bad)));
     }
 
     fn with_minimiser<R>(&self, phase: &PhaseOne, work: impl FnOnce(Minimiser<'_>) -> R) -> R {

@@ -75,8 +75,9 @@ impl Failures {
         let is_due = subject.options.extent != Extent::Detect && subject.has_baseline();
         if is_due && !std::mem::replace(&mut self.has_judged_baseline, true) {
             let examined = subject.examine_stopped_baseline();
-            self.proven
-                .extend(subject.or_note(examined.and_then(|()| subject.judge().ordinary_deadlock())));
+            let mut deadlock = subject.or_note(examined.and_then(|()| subject.judge().ordinary_deadlock()));
+            deadlock.iter_mut().for_each(|bad| subject.shorten(bad, phase));
+            self.proven.extend(deadlock);
             self.ordinary_crash = subject.repeat_ordinary_crash(phase);
         }
     }

@@ -7,7 +7,7 @@ use crate::program::context::Context;
 use crate::prove::minimisation::Task;
 use deadheat_confirm::minimise::Showing;
 use deadheat_confirm::{Run, RunError};
-use deadheat_model::ObjectId;
+use deadheat_model::{MemoryOrder, ObjectId};
 use deadheat_report::finding::Frame;
 use deadheat_report::weak::Action;
 use deadheat_wire::weak::AtomicOperation;
@@ -63,7 +63,15 @@ impl Subject<'_> {
             let changes = self
                 .judge()
                 .strengthening((task.shown, &shows), search, &mut statement)?;
-            if !changes.is_empty() {
+            // A race lacks one release and one acquire. More of them only order it by chance, through atomics that the test happens to use.
+            let is_race = matches!(
+                task.showing,
+                Showing::Meets(_) | Showing::MeetsAndEnds(..) | Showing::Unordered(_)
+            );
+            let synchronising = changes
+                .iter()
+                .filter(|(_, order)| *order != MemoryOrder::SequentiallyConsistent);
+            if !changes.is_empty() && (!is_race || synchronising.count() <= 2) {
                 task.shown.run.records.strengthening = changes;
                 break;
             }
