@@ -101,7 +101,7 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
             reading::place(window.after),
         );
         return vec![observed(format!(
-            "another thread runs inside {function}, between {before} and {after}; if the call is meant to be atomic, the bug is in that library"
+            "another thread runs inside {function}, between {before} and {after}; the bug is in that library only if this one call is meant to be atomic"
         ))];
     }
     if let Some(events) = finding.window_events() {

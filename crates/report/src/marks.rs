@@ -365,6 +365,21 @@ impl Marks {
                 .filter(|frame| is_statement(frame) && !self.has(frame));
             self.add(at, event.thread, format!("step {number}: {} {does}", who(event.thread)));
         }
+        // A step may be in an accessor, and then only its caller says what the thread is doing.
+        for event in events.iter().flatten().rev() {
+            let caller = event.stack.iter().filter(|frame| is_statement(frame)).nth(1);
+            if let Some((caller, at)) = caller
+                .zip(event.at.as_ref())
+                .filter(|(caller, at)| caller.file != at.file)
+            {
+                let (thread, function) = (who(event.thread), crate::names::function(&at.function));
+                self.aside(
+                    Some(caller),
+                    event.thread,
+                    format!("{thread} calls {function} here, for step {}", event.number),
+                );
+            }
+        }
     }
 }
 

@@ -237,7 +237,7 @@ impl WeakMemory {
         let mut lines = Vec::new();
         // Beside other weak behaviour, a spurious failure mostly only delays a thread that retries.
         if !self.stale_reads.is_empty() && self.stale_reads.iter().all(StaleRead::is_spurious_failure) {
-            lines.push("retry the compare-exchange in a loop, or use the strong one".into());
+            lines.push("use the strong compare-exchange, or allow for a spurious failure".into());
         }
         if self.stale_reads.iter().any(|read| read.load.action == Action::Wait) {
             lines.push("wait in a loop that checks the condition again".into());

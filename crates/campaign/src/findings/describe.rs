@@ -172,7 +172,8 @@ impl<'n> Described<'n> {
         let mut thread = self.thread(id);
         if thread.parent.is_some() && thread.start.is_none() {
             let own = stack.iter().rfind(|f| deadheat_report::call::is_statement(f));
-            thread.start = own.map(|f| f.function.clone());
+            // The destructor of a thread-local variable runs after that function has returned.
+            thread.start = own.map(|f| f.function.clone()).filter(|function| !function.contains("::~"));
         }
         thread
     }

@@ -25,6 +25,8 @@ use std::collections::{HashMap, HashSet};
 const MOST: usize = 40;
 /// The beginning has this many times less room than the end.
 const BEGINNING: usize = 3;
+/// If nothing is known to decide a run, the objects of this many last steps matter.
+const LAST_STEPS: usize = 4;
 
 /// What the events of a story must touch.
 #[derive(Default)]
@@ -65,6 +67,9 @@ impl Matter {
         let lost: HashSet<u64> = story.switches.iter().filter(|s| s.preempts).map(|s| s.step).collect();
         for step in story.steps.iter().filter(|s| lost.contains(&s.step)) {
             matter.add(step);
+        }
+        if matter.objects.is_empty() && matter.bytes.is_empty() {
+            story.steps.iter().rev().take(LAST_STEPS).for_each(|step| matter.add(step));
         }
         matter
     }

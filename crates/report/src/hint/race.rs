@@ -1,12 +1,12 @@
 //! Advice for a data race.
 
 use super::{Hint, observed, tested, untested};
-use crate::call::Call;
-use crate::finding::{Access, ChannelAtomics, Finding, Frame, Lock, LockRemedy};
+use crate::call::{Call, Effect};
+use crate::finding::{Access, ChannelAtomics, Event, Finding, Frame, Lock, LockRemedy};
 use crate::frame::is_same_place;
 use crate::text::who;
 use crate::{dependency, weak, words};
-use deadheat_model::{AccessKind, Verdict};
+use deadheat_model::{AccessKind, Evidence, Verdict};
 use std::collections::BTreeSet;
 
 fn place(access: &Access) -> String {
@@ -27,15 +27,16 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
-    if let Some(text) = lifetime(first, second) {
-        return untested(text);
+    if let Some(hint) = lifetime(finding, first, second) {
+        return hint;
     }
     let pairs = [(first, second), (second, first)];
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
         return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
     }
     let is_direct = first.is_direct() && second.is_direct();
-    if let Some([read, write]) = split_update(finding, others).filter(|_| is_direct) {
+    let explains = |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_split_in_trace(finding, places));
+    if let Some([read, write]) = split_update(finding, others).filter(explains) {
         let text = format!(
             "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
              mutex across both, or use one atomic read-modify-write"
@@ -158,23 +159,52 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     })
 }
 
+/// Whether the failing run has a step of another thread between one thread's steps at these places.
+fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
+    let is_at = |event: &Event, place: &str| event.stack.iter().chain(&event.at).any(|frame| frame.place() == place);
+    let events = finding.events();
+    let is_split = |(at, first): (usize, &Event)| {
+        let later = &events[at + 1..];
+        let own = |event: &Event| event.thread == first.thread && event.effect != Some(Effect::Preempted);
+        let end = later.iter().position(|event| own(event) && is_at(event, write));
+        is_at(first, read)
+            && later[..end.unwrap_or(0)]
+                .iter()
+                .any(|event| event.thread != first.thread)
+    };
+    events.iter().enumerate().any(is_split)
+}
+
 /// The remedy of a race with the end or the start of an object's life.
-fn lifetime(first: &Access, second: &Access) -> Option<String> {
+fn lifetime(finding: &Finding, first: &Access, second: &Access) -> Option<Hint> {
     let pairs = [(first, second), (second, first)];
+    // If the accesses have never met, the thread may wait already, by something that gives no order.
+    let may_wait = finding.evidence == Some(Evidence::Unordered) && finding.harm.is_none();
     if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
         let (used, freed) = (place(used), place(end));
-        let text = format!(
-            "the access at {used} must be over before {freed} frees the memory; wait for it, or share ownership"
-        );
-        return Some(text);
+        return Some(match may_wait {
+            true => observed(format!(
+                "nothing orders the access at {used} before the free at {freed}"
+            )),
+            false => untested(format!(
+                "the access at {used} must be over before {freed} frees the memory; wait for it, or share ownership"
+            )),
+        });
     }
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
-    if let Some((_, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
-        let text = format!(
-            "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
-            place(used)
-        );
-        return Some(text);
+    if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
+        // The destructor's own statement may be what tells the other thread to stop.
+        return Some(match may_wait || end.is_direct() && !end.sync_object {
+            true => observed(format!(
+                "nothing orders the access at {} and the destructor's at {}",
+                place(used),
+                place(end)
+            )),
+            false => untested(format!(
+                "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
+                place(used)
+            )),
+        });
     }
     let (_, used) = pairs
         .iter()
@@ -183,19 +213,25 @@ fn lifetime(first: &Access, second: &Access) -> Option<String> {
         "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
         place(used)
     );
-    Some(text)
+    Some(untested(text))
 }
 
 /// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.
 pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
     let is_in_crate = |access: &Access| dependency::statement_in_crate(&access.stack).is_some();
-    if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
+    if is_in_crate(first) || is_in_crate(second) || lifetime(finding, first, second).is_some() {
         return None;
     }
     let pairs = [(first, second), (second, first)];
+    let shares_access = |entry: &&Finding| {
+        entry
+            .accesses
+            .iter()
+            .any(|access| [first, second].map(place).contains(&place(access)))
+    };
     let remedy = [finding]
         .into_iter()
-        .chain(others.iter().copied())
+        .chain(others.iter().copied().filter(shares_access))
         .find_map(|entry| remedy(entry, finding, others));
     remedy.or_else(|| pairs.iter().find_map(|(locked, other)| locksets(locked, other)))
 }
