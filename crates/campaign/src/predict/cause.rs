@@ -114,7 +114,10 @@ pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
         });
     }
     let mut order = arranged(&ranks);
-    let frees = Vec::from_iter(order.alone.extract_if(.., |index| candidates[*index].is_ordered_library_free()));
+    // Of the pairs with a library's `free`, the first of each object stays alone.
+    let mut freed = std::collections::HashSet::new();
+    let is_further = |index: &mut usize| candidates[*index].is_ordered_library_free() && !freed.insert(ranks[*index].object);
+    let frees = Vec::from_iter(order.alone.extract_if(.., is_further));
     order.together.extend(frees.chunks(MOST_TOGETHER).map(<[usize]>::to_vec));
     order
 }
