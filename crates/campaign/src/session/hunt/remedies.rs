@@ -63,7 +63,7 @@ impl Subject<'_> {
             let changes = self
                 .judge()
                 .strengthening((task.shown, &shows), search, &mut statement)?;
-            // A race lacks one release and one acquire. More of them only order it by chance, through atomics that the test happens to use.
+            // A race lacks one release and one acquire. Further ones order it only through unrelated atomics that this test uses.
             let is_race = matches!(
                 task.showing,
                 Showing::Meets(_) | Showing::MeetsAndEnds(..) | Showing::Unordered(_)
