@@ -168,7 +168,8 @@ impl Signature {
                 _ => None,
             },
             met: !records.meetings.is_empty(),
-            unordered: is_exact && !records.unordered.is_empty(),
+            unordered: (is_exact || finding.evidence == Some(deadheat_model::Evidence::Unordered))
+                && !records.unordered.is_empty(),
             misused: is_exact && !records.misuses.is_empty(),
             output: (by_oracle && run.judgement.is_none()).then(|| Fnv::default().bytes(&run.stdout.kept).number()),
         }
