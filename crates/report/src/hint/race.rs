@@ -270,15 +270,16 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         count => format!("{count} other accesses hold"),
     };
     let further = further_places(entry, others, |access| !holds(access, lock));
+    // The runs have added the lock only to this entry's accesses.
+    let is_tested = further.is_none();
     let further = further.map(|places| format!(", and at {places}")).unwrap_or_default();
     // Runs show only the callers of the test, and none of those before the first thread starts.
     let callers = match lacking.user_frames().len() {
         0 | 1 => "",
         _ => "; if other callers hold it already, lock it in this caller instead",
     };
-    Some(tested(format!(
-        "{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}{warning}"
-    )))
+    let text = format!("{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}{warning}");
+    Some(Hint::new(text, is_tested))
 }
 
 /// A lock that is added under another one makes a new lock order. Code that the test does not run may have the opposite one.
