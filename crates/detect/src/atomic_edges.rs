@@ -305,6 +305,12 @@ impl HappensBefore {
         confirmed
     }
 
+    /// Whether the word at this address is in locksets without much evidence, as a count is that `weak_ptr::lock` has raised.
+    pub fn is_doubtful_lock(&mut self, address: u64) -> bool {
+        let mut words = self.atomics.get(address & !7).words.iter();
+        words.any(|word| word.address == address && word.is_doubtful())
+    }
+
     /// Words that were locked and unlocked once, so that nothing has confirmed them as locks.
     pub fn words_used_once(&self) -> impl Iterator<Item = u64> {
         let words = self.atomics.all_words();

@@ -126,6 +126,11 @@ impl Word {
         }
     }
 
+    /// Whether it is more likely a count than a lock: it was not 0 when it was taken, and has not been given back and taken again.
+    pub fn is_doubtful(&self) -> bool {
+        self.standing == Standing::Tentative && self.free != 0
+    }
+
     /// Whether the event touches bytes of the word.
     #[inline(always)]
     pub fn overlaps(&self, event: &AtomicEvent) -> bool {

@@ -16,9 +16,19 @@ pub struct Aliases {
     fields: Vec<FieldAt>,
     /// The blocks of each type, in the order in which they were named.
     blocks: HashMap<String, Vec<u64>>,
+    /// Whether an address that is no known field stays as it is.
+    keeps_addresses: bool,
 }
 
 impl Aliases {
+    /// With `verbose`, only fields get a short name.
+    pub fn new(verbose: bool) -> Aliases {
+        Aliases {
+            keeps_addresses: verbose,
+            ..Aliases::default()
+        }
+    }
+
     /// Replaces the addresses in all names of the finding.
     pub fn apply(&mut self, finding: &mut Finding) {
         if self.numbered.is_empty() && self.fields.is_empty() {
@@ -65,7 +75,7 @@ impl Aliases {
     fn replace_in(&mut self, text: &mut String, name: &mut Name) {
         let long = name.to_string();
         self.replace(name);
-        if !matches!(name, Name::Alias(_)) {
+        if !matches!(name, Name::Alias(_) | Name::Address(..)) {
             *text = text.replace(&format!("object {long}"), &long);
         }
         *text = text.replace(&long, &name.to_string()).replace(LOCK_WORD, "lock");
@@ -75,6 +85,9 @@ impl Aliases {
         let Name::Address(address, block) = name else { return };
         if let Some(field) = self.field(*address) {
             return *name = field;
+        }
+        if self.keeps_addresses {
+            return;
         }
         let index = self.numbered.iter().position(|(known, _)| known == address);
         let index = index.unwrap_or_else(|| {

@@ -67,9 +67,11 @@ fn grouped_by<'a>(entries: impl IntoIterator<Item = &'a Finding>, key: impl Fn(&
         groups[number].entries.push(entry);
     }
     for group in &mut groups {
-        group
-            .entries
-            .sort_by_key(|entry| (Reverse(entry.verdict), entry.accesses.is_empty(), entry.channel.is_some()));
+        // A race says more than a failure, and a use after free more than the crash that follows it.
+        group.entries.sort_by_key(|entry| {
+            let is_failure = entry.accesses.is_empty();
+            (Reverse(entry.verdict), is_failure, is_failure && entry.freed.is_none(), entry.channel.is_some())
+        });
     }
     groups
 }

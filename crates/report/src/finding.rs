@@ -187,6 +187,9 @@ pub struct LockRemedy {
     pub lock: Lock,
     /// The stack of the unlock that comes too early; empty if the thread has to take the lock.
     pub unlock: Vec<Frame>,
+    /// The stack at which the other thread took the lock; empty if that is not known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub taken: Vec<Frame>,
 }
 
 /// A write and a read that pass data from one thread to another without ordering them.

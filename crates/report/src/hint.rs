@@ -1,17 +1,18 @@
 //! What to try, where a finding's evidence points at it.
 //!
-//! Advice was enforced in runs that passed, or it follows from the finding, as for a lock cycle or a misuse. What is known of only one
-//! schedule is an observation, since the program may fail in another one too.
+//! Advice is an edit whose whole effect the finding covers: it was enforced in runs that passed, or it follows from the finding, as for a
+//! lock cycle or a misuse. An edit that depends on what the program is meant to do, such as who owns a block or why a lock is held, is not
+//! given. The report then states what was observed.
 
+mod deadlock;
 mod race;
 
-use crate::call::{Call, Effect, is_statement};
-use crate::finding::{Event, Finding, Frame, Lock, Misuse, Waiting};
+use crate::call::{Call, is_statement};
+use crate::finding::{Event, Finding, Frame, Misuse};
 use crate::frame::user_frame;
 use crate::text::who;
-use crate::{reading, words};
+use crate::reading;
 use deadheat_model::{FindingKind, HarmKind, MisuseKind, Verdict};
-use std::collections::BTreeSet;
 use std::fmt;
 
 /// One piece of advice, or an observation.
@@ -104,13 +105,6 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
             "another thread runs inside {function}, between {before} and {after}; the bug is in that library only if this one call is meant to be atomic"
         ))];
     }
-    if let Some(events) = finding.window_events() {
-        let (thread, other) = (who(events[0].thread), who(events[1].thread));
-        let [opens, observes, late] = events.map(|event| event.at.as_ref().map(Frame::place).unwrap_or_default());
-        return vec![observed(format!(
-            "{other} continues at {observes} as soon as {thread} has passed {opens}, but it needs {thread} to have passed {late}"
-        ))];
-    }
     let atomics = finding.channel.as_ref().and_then(|channel| channel.atomics.as_ref());
     if let Some(hint) = atomics.and_then(race::weak_ordering) {
         return vec![hint];
@@ -124,130 +118,44 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
         _ if locking.as_ref().is_some_and(|hint| hint.basis != Basis::Observed) => None,
         (_, _, Some(misuse)) => misused(misuse).map(untested),
         (FindingKind::DataRace, [first, second], _) => Some(race::hint(finding, first, second, others)),
-        (FindingKind::Deadlock, ..) => deadlock(finding).map(untested).or_else(|| order(finding)),
-        (FindingKind::LostWakeup | FindingKind::Hang, ..) => deadlock(finding)
-            .map(untested)
+        (FindingKind::Deadlock | FindingKind::LostWakeup | FindingKind::Hang, ..) => deadlock::hint(finding)
             .or_else(|| missed_signal(finding))
+            .or_else(|| window(finding))
             .or_else(|| order(finding)),
-        _ => atomicity(finding).or_else(|| freed(finding)).or_else(|| order(finding)),
+        _ => window(finding)
+            .or_else(|| atomicity(finding))
+            .or_else(|| freed(finding))
+            .or_else(|| order(finding)),
     };
+    // Beside a lock that has not passed, general advice would be read as advice to take that lock.
+    let hint = hint.filter(|hint| locking.is_none() || hint.basis == Basis::Observed);
     locking.into_iter().chain(hint).collect()
 }
 
-fn deadlock(finding: &Finding) -> Option<String> {
-    let task = finding.tasks.iter().find(|task| task.awaits_lock());
-    if let Some((at, holder)) = task.and_then(|task| task.await_point().zip(task.holder.as_ref())) {
-        return Some(format!(
-            "the task at {} waits for the lock that was taken at {}; take locks in one fixed order, and none twice",
-            at.place(),
-            holder.at.place()
-        ));
-    }
-    if let Some(at) = task.and_then(|task| task.await_point()).map(Frame::place) {
-        return Some(format!(
-            "the task at {at} waits for a lock that is never released; take locks in one fixed order, and none twice"
-        ));
-    }
-    let cycle = finding.blocked_threads();
-    let at = |waiting: &Waiting| Call::of(&waiting.stack, true).map(|call| call.at.place());
-    let is_for_lock = |waiting: &&Waiting| waiting.holder.is_some() && !words::is_join(waiting);
-    if let Some(again) = cycle.iter().find(|waiting| holds_wanted(finding, waiting)) {
-        let remedy = "lock it only once, at the first place, for writing if either use writes";
-        let is_plain = again.wants.kind() == "mutex" || again.wants.kind() == "spin lock";
-        let remedy = if is_plain {
-            "lock it only once, at the first place"
-        } else {
-            remedy
-        };
-        return Some(format!(
-            "at {} the thread locks what it holds already; {remedy}, and unlock it once",
-            at(again)?
-        ));
-    }
-    // A thread that waits for something other than a lock, and keeps a lock from another thread.
-    for blocked in finding.threads.iter().filter(is_for_lock) {
-        let holder = finding.threads.iter().find(|t| Some(t.thread.number) == blocked.holder);
-        // Idle workers queue for a lock under which one of them waits for work. The next would only wait there too.
-        let function = |waiting: &Waiting| Call::of(&waiting.stack, true).map(|call| call.at.function);
-        let is_alike =
-            |holder: &Waiting| function(holder) == function(blocked) && holder.thread.start == blocked.thread.start;
-        if let Some(holder) = holder.filter(|holder| !is_for_lock(holder) && !is_alike(holder)) {
-            let (thread, lock) = (who(holder.thread.number), &blocked.wants);
-            return Some(format!(
-                "{thread} holds {lock} while it waits at {}, and {} needs it; unlock it before waiting",
-                at(holder)?,
-                who(blocked.thread.number)
-            ));
-        }
-    }
-    let places: BTreeSet<String> = cycle.iter().filter_map(|waiting| at(waiting)).collect();
-    if cycle.len() < 2 || !cycle.iter().all(is_for_lock) {
-        let is_in_library_lock =
-            finding.kind == FindingKind::Deadlock && matches!(&cycle[..], [only] if only.holder.is_none());
-        let places = Vec::from_iter(places).join(" and ");
-        return (is_in_library_lock && !places.is_empty())
-            .then(|| format!("a lock that is still held blocks the call at {places}; drop other guards before it"));
-    }
-    Some(match (&cycle[..], places.len()) {
-        ([one, other], 2) => format!(
-            "take {} before {} everywhere, as at {}; {} uses the opposite order",
-            other.wants,
-            one.wants,
-            at(one)?,
-            at(other)?
-        ),
-        (_, 1) if cycle.iter().all(|waiting| is_reentered(waiting)) => format!(
-            "each thread holds one lock from {0} while it makes a call that comes to {0} for another; do not hold the lock during that call",
-            places.first()?
-        ),
-        (_, 1) => format!(
-            "the threads take the same locks in different orders at {}; take them in a fixed order, such as by address",
-            places.first()?
-        ),
-        _ => {
-            "the threads take their locks in a cycle; choose one order of these locks and keep to it everywhere".into()
-        }
-    })
-}
-
-/// Whether the function that waits has called itself, mostly through a callback. No order of locks can be chosen there.
-fn is_reentered(waiting: &Waiting) -> bool {
-    let Some(call) = Call::of(&waiting.stack, true) else {
-        return false;
-    };
-    let function = crate::names::function(&call.at.function);
-    let is_same = |frame: &&Frame| crate::names::function(&frame.function) == function && frame.file == call.at.file;
-    waiting.stack.iter().filter(is_same).count() > 1
-}
-
-fn holds_wanted(finding: &Finding, waiting: &Waiting) -> bool {
-    let last = finding
-        .events()
-        .iter()
-        .rfind(|event| event.thread == waiting.thread.number);
-    let waits_for_own = |event: &Event| event.effect == Some(Effect::Waits) && waiting.holds_object_of(event);
-    let is_wanted = |lock: &Lock| {
-        waiting.wants.kind() == lock.kind && waiting.wants.name().is_some_and(|name| name.is_same(&lock.name))
-    };
-    waiting.holder == Some(waiting.thread.number)
-        || waiting.locks.iter().any(is_wanted)
-        || last.is_some_and(waits_for_own)
+fn window(finding: &Finding) -> Option<Hint> {
+    let events = finding.window_events()?;
+    let (thread, other) = (who(events[0].thread), who(events[1].thread));
+    let [opens, observes, late] = events.map(|event| event.at.as_ref().map(Frame::place).unwrap_or_default());
+    Some(observed(format!(
+        "in this run {other} gets to {observes} after {thread} has passed {opens}, and before {thread} reaches {late}"
+    )))
 }
 
 fn atomicity(finding: &Finding) -> Option<Hint> {
     let (before, after) = finding.split_steps()?;
-    let is_in_callee = fails_in_callee(finding, after);
-    let (before, after) = (before.place(), after.place());
-    if is_in_callee {
+    let swap = finding.story.as_ref()?.swap.as_ref()?;
+    // Steps in another file's functions may be a library's, and a critical section in their caller would only hide its bug.
+    let is_beside = |stack: &Vec<Frame>| Call::of(stack, true).is_some_and(|call| call.at.file == after.file);
+    let is_local = [&swap.previous_stack, &swap.first_stack, &swap.second_stack].into_iter().all(is_beside);
+    let gap = format!("another thread runs between {} and {}", before.place(), after.place());
+    if fails_in_callee(finding, after) {
         return Some(observed(format!(
-            "another thread runs between {before} and {after}, and code in another file fails; if that is meant to be thread-safe, the bug is there"
+            "{gap}, and code in another file fails; if that is meant to be thread-safe, the bug is there"
         )));
     }
-    let is_enough = !finding.story.as_ref()?.swap.as_ref()?.fails_later;
-    is_enough.then(|| {
-        tested(format!(
-            "another thread runs between {before} and {after}; make them one critical section or one atomic operation"
-        ))
+    (!swap.fails_later).then(|| match is_local {
+        true => tested(format!("{gap}; make them one critical section or one atomic operation")),
+        false => observed(gap),
     })
 }
 
@@ -272,14 +180,10 @@ fn freed(finding: &Finding) -> Option<Hint> {
     let block = finding.freed.as_ref()?;
     let used = user_frame(&block.used.stack)?.place();
     let freed = user_frame(&block.freed.as_ref()?.stack)?.place();
-    Some(match finding.harm.as_ref()?.kind {
-        HarmKind::DoubleFree => untested(format!(
-            "give the block one owner: clear the shared pointer before {freed} frees it"
-        )),
-        _ => untested(format!(
-            "{used} uses the block after {freed} freed it; free it only when no thread can reach it any more"
-        )),
-    })
+    Some(observed(match finding.harm.as_ref()?.kind {
+        HarmKind::DoubleFree => format!("{used} frees the block again, after {freed} freed it"),
+        _ => format!("{used} uses the block after {freed} freed it"),
+    }))
 }
 
 fn missed_signal(finding: &Finding) -> Option<Hint> {

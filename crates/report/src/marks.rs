@@ -238,12 +238,15 @@ impl Marks {
     }
 
     fn atomicity(&mut self, finding: &Finding) {
+        if finding.missed_signal().is_some() && finding.window_events().is_some() {
+            return;
+        }
         if let Some([opens, observes, late]) = finding.window_events() {
             let (thread, other) = (who(opens.thread), who(observes.thread));
             self.add(
                 observes.at.as_ref(),
                 observes.thread,
-                format!("second: {other} sees that, and continues"),
+                format!("second: {other} gets here"),
             );
             self.add(
                 opens.at.as_ref(),

@@ -14,6 +14,9 @@ const DEFAULT_ARGUMENTS: [&str; 8] = [
     "std::hash::random::RandomState",
 ];
 
+/// The C++ operators that can be mistaken for brackets, each before those that it starts with.
+const OPERATORS: [&str; 6] = ["()", "<=>", "<<=", "<<", "<=", "<"];
+
 /// How deeply a `requires` clause may be nested in names and template arguments.
 const MAX_OPEN_LISTS: usize = 4;
 /// The places at which such a clause is tried to end.
@@ -90,10 +93,9 @@ fn operator(part: &str) -> Option<(&str, String)> {
     if rest.starts_with(is_word) || before.ends_with(is_word) {
         return None;
     }
-    let symbol = match rest.starts_with("()") {
-        true => "()",
-        false => rest.split('(').next().unwrap_or_default(),
-    };
+    let symbol = OPERATORS.iter().find(|symbol| rest.starts_with(**symbol));
+    let symbol = symbol.map_or_else(|| rest.split(['(', '<']).next().unwrap_or_default(), |symbol| symbol);
+    let symbol = symbol.split("[abi:").next().unwrap_or(symbol);
     Some((before, format!("operator{symbol}")))
 }
 
@@ -210,7 +212,7 @@ pub(crate) fn library_type(namespace: &str, name: &str) -> String {
 }
 
 fn without_defaults(name: &str) -> String {
-    let name = name.trim().replace("__cxx11::", "");
+    let name = name.trim().replace("__cxx11::", "").replace("__1::", "");
     let (head, arguments) = match name.strip_suffix('>').and_then(|name| name.split_once('<')) {
         Some((head, arguments)) => (head, split(arguments, ", ")),
         None => (name.as_str(), Vec::new()),
@@ -248,6 +250,8 @@ mod tests {
             ("Key::operator<(Key const&) const", "Key::operator<"),
             ("std::map<int, int>::operator[](int const&)", "std::map::operator[]"),
             ("(anonymous namespace)::cooperator(void*)", "cooperator"),
+            ("bool std::operator==<a::List<void ()> >(a::List<void ()> const&)", "std::operator=="),
+            ("std::unique_ptr<A>::operator->[abi:nq22]() const", "std::unique_ptr::operator->"),
             ("Gate::~Gate", "Gate::~Gate"),
             (
                 "<store::Stock>::reserve::{closure#1}",

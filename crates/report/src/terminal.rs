@@ -53,22 +53,21 @@ pub fn text(report: &Report, options: &Options) -> String {
 /// One finding in full: its main entry, the trace, how to replay it, and a line for each further entry.
 pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> String {
     let mut entries: Vec<Finding> = group.entries.iter().map(|entry| reading::sanitised(entry)).collect();
-    let mut aliases = Aliases::default();
-    if !options.verbose {
-        entries.iter_mut().for_each(|entry| aliases.apply(entry));
-    }
+    let mut aliases = Aliases::new(options.verbose);
+    entries.iter_mut().for_each(|entry| aliases.apply(entry));
     let signal = entries[0].missed_signal().map(|(_, signal)| signal);
     let marked = entries[0].misordered_events().into_iter().flatten().chain(signal);
     let marked: Vec<u32> = marked.map(|event| event.number).collect();
     let mut out = String::new();
     let _ = write_finding(&mut out, &entries[0], options.verbose, sources);
     out.extend(entries[0].story.iter().map(|trace| story::text(trace, &marked, options.verbose)));
-    out += &aliases.legend(&out);
+    let mut end = String::new();
     if let Some(scenario) = &group.main().scenario {
-        let _ = scenario::write_test(&mut out, scenario);
+        let _ = scenario::write_test(&mut end, scenario);
     }
-    let _ = closing::write(&mut out, &entries, options);
-    out
+    let _ = closing::write(&mut end, &entries, options);
+    let legend = aliases.legend(&format!("{out}{end}"));
+    out + &legend + &end
 }
 
 fn write_finding(out: &mut String, finding: &Finding, verbose: bool, sources: &mut Sources) -> std::fmt::Result {

@@ -106,13 +106,15 @@ impl Names<'_> {
             finding.accesses = described.accesses(candidate, &u.first, &u.second);
             finding.object = Some(described.object(&u.memory, &u.first, &u.second));
         }
-        finding.lock_remedy = shown.lock_remedy.as_ref().map(|remedy| LockRemedy {
-            thread: remedy.thread.0,
-            lock: described.lock(&remedy.lock),
-            unlock: remedy
-                .unlock
-                .as_ref()
-                .map_or_else(Vec::new, |stack| described.stack(stack, false)),
+        finding.lock_remedy = shown.lock_remedy.as_ref().map(|remedy| {
+            let [unlock, taken] = [&remedy.unlock, &remedy.taken]
+                .map(|stack| stack.as_ref().map_or_else(Vec::new, |stack| described.stack(stack, false)));
+            LockRemedy {
+                thread: remedy.thread.0,
+                lock: described.lock(&remedy.lock),
+                unlock,
+                taken,
+            }
         });
         debug_assert!(!finding.accesses.is_empty(), "what is shown has two accesses");
         if finding.harm.is_some() {

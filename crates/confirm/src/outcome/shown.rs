@@ -40,6 +40,8 @@ pub struct LockRemedy {
     pub lock: Held,
     /// The unlock that has to come after the access. None if the thread has to take the lock.
     pub unlock: Option<Stack>,
+    /// Where the other thread took the lock that it holds at its access, if the trace shows that.
+    pub taken: Option<Stack>,
 }
 
 impl Shown {

@@ -8,7 +8,7 @@ use crate::outcome::shown::{LockRemedy, Shown};
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{meetings, unordered};
 use crate::verdict::judge::Judge;
-use deadheat_model::{LockMode, ObjectKind};
+use deadheat_model::{LockMode, ObjectKind, SiteId};
 use deadheat_wire::extension::AddedLock;
 use deadheat_wire::plan::{Plan, Targets};
 use deadheat_wire::record::{Held, Meeting, Memory, Step, StepKind, Witness};
@@ -23,9 +23,9 @@ impl Judge<'_> {
     pub fn lock_remedy(&self, pair: &Targets, shown: &Shown, runs: u32) -> Result<Option<LockRemedy>, RunError> {
         let met = meetings(pair, &shown.run)
             .next()
-            .map(|m| (&m.arriving, &m.postponed, &m.memory));
-        let apart = || unordered(pair, &shown.run).map(|u| (&u.first, &u.second, &u.memory));
-        let Some((a, b, memory)) = met.or_else(apart) else {
+            .map(|m| (&m.arriving, &m.postponed, &m.memory, (m.process, m.step)));
+        let apart = || unordered(pair, &shown.run).map(|u| (&u.first, &u.second, &u.memory, (u.process, u.step)));
+        let Some((a, b, memory, (process, step))) = met.or_else(apart) else {
             return Ok(None);
         };
         let targets = Targets {
@@ -46,8 +46,16 @@ impl Judge<'_> {
                 plan
             });
             if self.all_pass(pair, with_lock)? {
-                let (thread, lock, unlock) = (lacking.access.thread, *lock, None);
-                return Ok(Some(LockRemedy { thread, lock, unlock }));
+                let holder = if lacking == a { b } else { a }.access.thread;
+                let traced = self.executor.run(&Plan { trace: true, ..shown.plan.clone() })?;
+                let steps = traced.records.processes.get(process).map_or(&[][..], |own| &own.steps);
+                let takes = |own: &&Step| own.thread == holder && own.step <= step && acquires(own, lock);
+                return Ok(Some(LockRemedy {
+                    thread: lacking.access.thread,
+                    lock: *lock,
+                    unlock: None,
+                    taken: steps.iter().rfind(takes).map(|own| own.stack.clone()),
+                }));
             }
         }
         match met.is_some() && Outcome::of(&shown.run).as_harm().is_none() {
@@ -67,19 +75,19 @@ impl Judge<'_> {
         Ok(true)
     }
 
-    /// The unlock that has let the other thread in, at every meeting of all these runs.
+    /// The unlock that has let the other thread in, before the same access at every meeting of all these runs.
     fn early_unlock(
         &self,
         pair: &Targets,
         shown: &Plan,
         others: impl Iterator<Item = Plan>,
     ) -> Result<Option<LockRemedy>, RunError> {
-        let mut remedy: Option<LockRemedy> = None;
+        let mut remedy: Option<(LockRemedy, SiteId)> = None;
         for plan in [shown.clone()].into_iter().chain(others) {
             let run = self.executor.run(&Plan { trace: true, ..plan })?;
             for meeting in meetings(pair, &run) {
                 match unlock_before(steps_until(&run, meeting.process, meeting.step), meeting) {
-                    Some(found) if remedy.as_ref().is_none_or(|known| known.unlock == found.unlock) => {
+                    Some(found) if remedy.as_ref().is_none_or(|known| (&known.0.unlock, known.1) == (&found.0.unlock, found.1)) => {
                         remedy.get_or_insert(found);
                     }
                     _ => return Ok(None),
@@ -89,7 +97,7 @@ impl Judge<'_> {
                 return Ok(None);
             }
         }
-        Ok(remedy)
+        Ok(remedy.map(|(remedy, _)| remedy))
     }
 }
 
@@ -99,6 +107,15 @@ fn missing_locks<'w>(holding: &'w Witness, lacking: &'w Witness) -> impl Iterato
     let excludes = |lock: &&Held| lock.mode == LockMode::Write || !holding.access.kind.writes();
     let locks = holding.held.iter().rev().filter(is_missing).filter(excludes);
     locks.map(move |lock| (lock, lacking))
+}
+
+/// Whether a step may take the lock. One that is built from atomics is taken by an access to its word.
+fn acquires(step: &Step, lock: &Held) -> bool {
+    let address = lock.object.address;
+    match step.kind {
+        StepKind::Takes => step.object.is_some_and(|(_, object)| object.address == address),
+        _ => step.access.is_some_and(|access| access.bytes.start == address),
+    }
 }
 
 /// A heap block may have another address in another schedule, and each such object has its own lock.
@@ -123,10 +140,11 @@ fn steps_until(run: &Run, process: usize, step: u64) -> &[Step] {
     &all[..all.partition_point(|own| is_covered && own.step <= step)]
 }
 
-/// The last synchronisation of one thread of a meeting, if that is an unlock after which the other thread has taken the lock.
-fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<LockRemedy> {
-    let threads = [meeting.arriving.access.thread, meeting.postponed.access.thread];
-    let of = |(thread, other)| {
+/// The last synchronisation of one thread of a meeting, if that is an unlock after which the other thread has taken the lock,
+/// and the site of the first thread's access.
+fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<(LockRemedy, SiteId)> {
+    let of = |own: &Witness, other: &Witness| {
+        let (thread, other) = (own.access.thread, other.access.thread);
         let at = steps
             .iter()
             .rposition(|step| step.thread == thread && step.kind != StepKind::Accesses)?;
@@ -137,7 +155,7 @@ fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<LockRemedy> {
             |witness: &Witness| witness.access.thread == other && witness.held.iter().any(|held| held.object == object);
         let gives = |later: &Step| (later.thread, later.kind, later.object) == (other, StepKind::Gives, step.object);
         let was_taken = steps[at..].iter().any(gives) || holds(&meeting.arriving) || holds(&meeting.postponed);
-        (is_unlock && was_taken).then(|| LockRemedy {
+        let remedy = LockRemedy {
             thread,
             lock: Held {
                 kind,
@@ -145,7 +163,9 @@ fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<LockRemedy> {
                 mode: LockMode::Write,
             },
             unlock: Some(step.stack.clone()),
-        })
+            taken: None,
+        };
+        (is_unlock && was_taken).then_some((remedy, own.access.site))
     };
-    of((threads[0], threads[1])).or_else(|| of((threads[1], threads[0])))
+    of(&meeting.arriving, &meeting.postponed).or_else(|| of(&meeting.postponed, &meeting.arriving))
 }

@@ -197,10 +197,6 @@ fn advice_names_every_place_that_must_change() {
             include_str!("../../../../cases/c/parallel/not_all_joined.c"),
             "; do the same at p.c:18:10",
         ),
-        (
-            include_str!("../../../../cases/c/deadlock/rwlock_upgrade.c"),
-            "for writing if either use writes",
-        ),
     ];
     for (number, (source, part)) in cases.into_iter().enumerate() {
         let place = Place::new(&format!("advice-places-{number}"));
@@ -225,24 +221,42 @@ fn a_lock_that_leaves_the_failure_is_not_recommended() {
 }
 
 #[test]
-fn advice_allows_for_other_callers_callbacks_and_constructors() {
-    let place = Place::new("advice-callers");
-    place.build_with(
-        "c++",
-        "callers.cpp",
-        include_str!("callers.cpp"),
-        &["-O1", "-std=c++20"],
-    );
-    let hunt = |mode| place.run(&["hunt", "--budget", "10m", "--", "./callers", mode]).1;
-    let parts = ["if other callers hold it already", "keep this order of the two locks"];
-    assert_has(&advice(&hunt("helper")).concat(), &parts);
-    assert_has(
-        &advice(&hunt("callback")).concat(),
-        &["do not hold the lock during that call"],
-    );
-    let report = hunt("renewed");
-    assert!(
-        report.contains("data race") && !report.contains("atomic too"),
-        "{report}"
-    );
+fn no_advice_adds_a_lock_order_or_changes_a_callback_or_a_constructor() {
+    let cases = [
+        ("helper", "cause: the accesses hold different locks"),
+        ("callback", "cause: each thread holds one lock from"),
+        ("renewed", "data race"),
+    ];
+    let hunt = hunter("callers.cpp", include_str!("callers.cpp"));
+    for (mode, part) in cases {
+        let report = hunt(mode);
+        assert!(report.contains(part) && advice(&report).is_empty(), "{report}");
+    }
+}
+
+#[test]
+fn an_edit_that_depends_on_the_design_is_not_recommended() {
+    let cases = [
+        ("transaction", "holds mutex `writer`, and the one at library.cpp:7"),
+        ("relock", "again at p.cpp:30:49, inside the call at p.cpp:27"),
+        ("check", "cause: another thread runs between p.cpp:56"),
+        ("null", "in dispatch at p.cpp:33"),
+    ];
+    let hunt = hunter("p.cpp", include_str!("unknown_edits.cpp"));
+    for (mode, part) in cases {
+        let report = hunt(mode);
+        assert!(report.contains(part) && advice(&report).is_empty(), "{report}");
+    }
+    assert_has(&advice(&hunt("unlock")).concat(), &["nothing orders the two accesses"]);
+    assert_has(&hunt("owners"), &["T1 writes 4 bytes, holding no lock"]);
+}
+
+/// Builds a C++ program, and returns a function that gives the report of a hunt with one argument.
+fn hunter(file: &str, source: &str) -> impl Fn(&str) -> String + use<> {
+    let place = Place::new(&format!("advice-modes-{file}"));
+    let program = place.build_with("c++", file, source, &["-O1", "-std=c++20"]);
+    move |mode| {
+        let arguments = ["hunt", "--budget", "10m", "--", program.to_str().unwrap(), mode];
+        place.run(&arguments).1
+    }
 }

@@ -1,12 +1,12 @@
 //! Advice for a data race.
 
 use super::{Hint, observed, tested, untested};
-use crate::call::{Call, Effect};
+use crate::call::{Call, Effect, is_statement};
 use crate::finding::{Access, ChannelAtomics, Event, Finding, Frame, Lock, LockRemedy};
 use crate::frame::is_same_place;
 use crate::text::who;
 use crate::{dependency, weak, words};
-use deadheat_model::{AccessKind, Evidence, Verdict};
+use deadheat_model::{AccessKind, Verdict};
 use std::collections::BTreeSet;
 
 fn place(access: &Access) -> String {
@@ -21,13 +21,13 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         .find_map(|access| dependency::statement_in_crate(&access.stack))
     {
         let function = dependency::function(frame);
-        return untested(format!(
+        return observed(format!(
             "the race is inside {function}; unless unsafe code of yours shares the object, the bug is in that crate"
         ));
     }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
-    if let Some(hint) = lifetime(finding, first, second) {
+    if let Some(hint) = lifetime(first, second) {
         return hint;
     }
     let pairs = [(first, second), (second, first)];
@@ -37,11 +37,10 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     let is_direct = first.is_direct() && second.is_direct();
     let explains = |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_split_in_trace(finding, places));
     if let Some([read, write]) = split_update(finding, others).filter(explains) {
-        let text = format!(
+        return untested(format!(
             "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
-             mutex across both, or use one atomic read-modify-write"
-        );
-        return untested(text);
+             mutex across both"
+        ));
     }
     // Two calls that write fail because they overlap. A read may fail because of what it finds, also under a lock.
     let has_read = pairs.iter().any(|(one, _)| one.kind == AccessKind::Read);
@@ -95,7 +94,7 @@ fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) ->
     let races = others
         .iter()
         .filter(|entry| entry.channel.is_none() && entry.verdict > Verdict::Suspected);
-    let accesses = races.flat_map(|entry| &entry.accesses).filter(|access| test(access));
+    let accesses = races.flat_map(|entry| &entry.accesses).filter(|access| access.kind != AccessKind::Free && test(access));
     let places = Vec::from_iter(accesses.filter(|access| known.insert(line(access))).map(place));
     match places.len() {
         0 => None,
@@ -130,33 +129,29 @@ pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
     })
 }
 
-/// The places of a read and a later write of one variable, in one function or in two that it calls.
+/// The places of a read and a later write of one variable, in one function or in two that it calls. Both accesses of the race must be
+/// among them, so that one mutex across the two is enough.
 fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let entries = others
         .iter()
         .copied()
         .filter(|other| other.member() == finding.member());
-    let accesses: Vec<&Access> = [finding]
-        .into_iter()
-        .chain(entries)
-        .flat_map(|entry| &entry.accesses)
-        .collect();
-    let of_kind = |kind| {
-        accesses
-            .iter()
-            .filter(move |access| access.kind == kind)
-            .map(|access| access.user_frames())
+    let entries = Vec::from_iter([finding].into_iter().chain(entries));
+    let accesses = Vec::from_iter(entries.iter().flat_map(|entry| &entry.accesses));
+    // If only one thread makes the write, the read may be in another branch.
+    let is_shared = |write: &Access| {
+        let is_there = |access: &Access| place(access) == place(write);
+        entries.iter().any(|entry| entry.accesses.iter().filter(|access| is_there(access)).count() == 2)
     };
-    of_kind(AccessKind::Read).find_map(|read| {
-        of_kind(AccessKind::Write).find_map(|write| {
-            let (read, write) = read
-                .iter()
-                .zip(&write)
-                .take(2)
-                .find(|(read, write)| read.function == write.function)?;
-            (read.line <= write.line && !is_same_place(read, write)).then(|| [read.place(), write.place()])
-        })
-    })
+    let of_kind = |kind| accesses.iter().filter(move |access| access.kind == kind);
+    let update = |read: &Access, write: &Access| {
+        let covers = |access: &Access| [place(read), place(write)].contains(&place(access));
+        let mut callers = read.user_frames().into_iter().zip(write.user_frames()).take(2);
+        let (from, to) = callers.find(|(from, to)| from.function == to.function)?;
+        let is_update = from.line <= to.line && !is_same_place(&from, &to);
+        (is_update && is_shared(write) && finding.accesses.iter().all(covers)).then(|| [from.place(), to.place()])
+    };
+    of_kind(AccessKind::Read).find_map(|read| of_kind(AccessKind::Write).find_map(|write| update(read, write)))
 }
 
 /// Whether the failing run has a step of another thread between one thread's steps at these places.
@@ -175,51 +170,27 @@ fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
     events.iter().enumerate().any(is_split)
 }
 
-/// The remedy of a race with the end or the start of an object's life.
-fn lifetime(finding: &Finding, first: &Access, second: &Access) -> Option<Hint> {
+/// A race with the end or the start of an object's life. Which thread should wait, or own the object, is a matter of design.
+fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
     let pairs = [(first, second), (second, first)];
-    // If the accesses have never met, the thread may wait already, by something that gives no order.
-    let may_wait = finding.evidence == Some(Evidence::Unordered) && finding.harm.is_none();
-    if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
-        let (used, freed) = (place(used), place(end));
-        return Some(match may_wait {
-            true => observed(format!(
-                "nothing orders the access at {used} before the free at {freed}"
-            )),
-            false => untested(format!(
-                "the access at {used} must be over before {freed} frees the memory; wait for it, or share ownership"
-            )),
-        });
-    }
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
-    if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
-        // The destructor's own statement may be what tells the other thread to stop.
-        return Some(match may_wait || end.is_direct() && !end.sync_object {
-            true => observed(format!(
-                "nothing orders the access at {} and the destructor's at {}",
-                place(used),
-                place(end)
-            )),
-            false => untested(format!(
-                "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
-                place(used)
-            )),
-        });
-    }
-    let (_, used) = pairs
-        .iter()
-        .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
-    let text = format!(
-        "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
-        place(used)
-    );
-    Some(untested(text))
+    let text = if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
+        format!("nothing orders the access at {} before the free at {}", place(used), place(end))
+    } else if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
+        format!("nothing orders the access at {} and the destructor's at {}", place(used), place(end))
+    } else {
+        let (other, used) = pairs
+            .iter()
+            .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
+        format!("the call at {} can use the object while {} initialises or destroys it", place(used), place(other))
+    };
+    Some(observed(text))
 }
 
 /// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.
 pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
     let is_in_crate = |access: &Access| dependency::statement_in_crate(&access.stack).is_some();
-    if is_in_crate(first) || is_in_crate(second) || lifetime(finding, first, second).is_some() {
+    if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
         return None;
     }
     let pairs = [(first, second), (second, first)];
@@ -240,27 +211,33 @@ fn holds(access: &Access, lock: &Lock) -> bool {
     access.locks.iter().any(|held| held.name.is_same(&lock.name))
 }
 
-/// The tested remedy of one entry of a finding.
+/// The remedy of one entry of a finding.
 fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
-    let LockRemedy { thread, lock, unlock } = entry.lock_remedy.as_ref()?;
+    let LockRemedy { thread, lock, unlock, taken } = entry.lock_remedy.as_ref()?;
     let lacking = entry.accesses.iter().find(|access| access.thread.number == *thread)?;
     let here = place(lacking);
     let name = format!("{} {}", lock.kind, lock.name);
     if !unlock.is_empty() {
-        let unlocked = Call::of(unlock, true)?.at.place();
-        return Some(untested(format!(
-            "the other thread gets in because {name} is unlocked at {unlocked}; keep it locked for the access at {here}"
-        )));
+        let unlocked = Call::of(unlock, true)?.at;
+        let text = format!("the other thread gets in because {name} is unlocked at {}", unlocked.place());
+        // An access in another function may be far away, and all that lies between would run under the lock.
+        return Some(match lacking.user_frames().first()?.function == unlocked.function {
+            true => untested(format!("{text}; keep it locked for the access at {here}")),
+            false => observed(text),
+        });
+    }
+    let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
+    // Under another lock it would make a new lock order, and code that the test does not run may have the opposite one.
+    if !lacking.locks.is_empty() || !is_held_locally(holding, taken) {
+        return None;
     }
     // Both threads may be in one helper, and only a caller of it has the lock.
-    let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
-    let warning = nesting(lacking);
     let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
     if place(holding) == here {
         let (with, without) = callers.find(|(with, without)| !is_same_place(with, without))?;
         let (with, without) = (with.place(), without.place());
         return Some(tested(format!(
-            "the call at {with} holds {name}; the one at {without} does not, so hold it there too{warning}"
+            "the call at {with} holds {name}; the one at {without} does not, so hold it there too"
         )));
     }
     let accesses = others.iter().chain([&main]).flat_map(|entry| &entry.accesses);
@@ -278,17 +255,17 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         0 | 1 => "",
         _ => "; if other callers hold it already, lock it in this caller instead",
     };
-    let text = format!("{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}{warning}");
+    let text = format!("{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}");
     Some(Hint::new(text, is_tested))
 }
 
-/// A lock that is added under another one makes a new lock order. Code that the test does not run may have the opposite one.
-fn nesting(lacking: &Access) -> String {
-    let warn = |held: &Lock| {
-        let held = words::lock(held);
-        format!("; that thread holds {held}, so unlock that first, or keep this order of the two locks everywhere")
-    };
-    lacking.locks.last().map(warn).unwrap_or_default()
+/// Whether the function that keeps the lock from the stack `taken` to the access is in the file of that access. Otherwise the callers
+/// of that file decide how long it is held, as for a transaction, and a further use of it may block for that long.
+fn is_held_locally(holding: &Access, taken: &[Frame]) -> bool {
+    let frames = holding.user_frames();
+    let mut locking = taken.iter().filter(|frame| is_statement(frame));
+    let keeper = locking.find(|caller| frames.iter().any(|frame| frame.function == caller.function));
+    keeper.zip(frames.first()).is_some_and(|(keeper, at)| keeper.file == at.file)
 }
 
 fn locksets(locked: &Access, other: &Access) -> Option<Hint> {

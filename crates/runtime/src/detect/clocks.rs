@@ -121,6 +121,15 @@ pub fn held(t: ThreadId) -> Vec<record::Held> {
         .collect()
 }
 
+/// The locks that a report may say a thread holds.
+pub fn held_for_report(t: ThreadId) -> Vec<record::Held> {
+    let mut held = held(t);
+    if let Some(clocks) = &mut clocks() {
+        held.retain(|lock| lock.kind != ObjectKind::LockWord || !clocks.is_doubtful_lock(lock.object.address));
+    }
+    held
+}
+
 /// Whether a thread holds the word at this address as a lock.
 pub fn holds_word(t: ThreadId, address: u64) -> bool {
     let Some(clocks) = &mut clocks() else { return false };

@@ -64,6 +64,20 @@ fn stack_of_crash(frame: Frame, thread: ThreadId, bounds: (u64, u64)) -> Stack {
     addresses
 }
 
+/// A call through a bad pointer faults before its target has a frame. The return address is then on top of the stack.
+fn stack_of_bad_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
+    if !(bounds.0..bounds.1.saturating_sub(7)).contains(&frame.stack) {
+        return None;
+    }
+    let caller = Frame {
+        // SAFETY: the word lies in the thread's stack.
+        pc: unsafe { (frame.stack as *const u64).read_unaligned() },
+        stack: frame.stack + 8,
+        ..frame
+    };
+    Some([frame.pc].into_iter().chain(stack::walk(caller, false, bounds)).collect())
+}
+
 /// Records a crash, then lets it happen.
 pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *mut libc::ucontext_t) {
     if signal == libc::SIGSEGV && crate::detect::outside::let_through(context) {
@@ -92,7 +106,9 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
             Some(t) => (t.id, t.stack.get()),
             None => (ThreadId::MAIN, (0, 0)),
         };
-        let at = (id, stack_of_crash(frame, id, bounds));
+        let bad_call = fault.filter(|address| signal == libc::SIGSEGV && *address == frame.pc);
+        let bad_call = bad_call.and_then(|_| stack_of_bad_call(frame, bounds));
+        let at = (id, bad_call.unwrap_or_else(|| stack_of_crash(frame, id, bounds)));
         if let (false, libc::SIGSEGV, Some(address)) = (crate::direct::quarantine::dies(), signal, fault) {
             crate::direct::quarantine::faulted(address, id, &at.1);
         }

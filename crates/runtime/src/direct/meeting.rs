@@ -152,7 +152,7 @@ pub fn witness(place: &Place) -> Witness {
     Witness {
         access: place.access,
         stack: stack::walk(place.frame, true, place.bounds),
-        held: clocks::held(place.access.thread),
+        held: clocks::held_for_report(place.access.thread),
         before: memory::peek(bytes.start, bytes.len),
     }
 }

@@ -41,7 +41,7 @@ fn scalar(access: &Access) -> Option<u64> {
 pub fn begin(t: &Thread, index: u32, access: Option<Access>, stack: &[u64]) {
     let mut locks = stuck_threads::held(t);
     locks.extend(
-        clocks::held(t.id)
+        clocks::held_for_report(t.id)
             .into_iter()
             .filter(|held| held.kind == ObjectKind::LockWord),
     );
