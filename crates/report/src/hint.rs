@@ -10,8 +10,8 @@ mod race;
 use crate::call::{Call, is_statement};
 use crate::finding::{Event, Finding, Frame, Misuse};
 use crate::frame::user_frame;
-use crate::text::who;
 use crate::reading;
+use crate::text::who;
 use deadheat_model::{FindingKind, HarmKind, MisuseKind, Verdict};
 use std::fmt;
 
@@ -146,7 +146,9 @@ fn atomicity(finding: &Finding) -> Option<Hint> {
     let swap = finding.story.as_ref()?.swap.as_ref()?;
     // Steps in another file's functions may be a library's, and a critical section in their caller would only hide its bug.
     let is_beside = |stack: &Vec<Frame>| Call::of(stack, true).is_some_and(|call| call.at.file == after.file);
-    let is_local = [&swap.previous_stack, &swap.first_stack, &swap.second_stack].into_iter().all(is_beside);
+    let is_local = [&swap.previous_stack, &swap.first_stack, &swap.second_stack]
+        .into_iter()
+        .all(is_beside);
     let gap = format!("another thread runs between {} and {}", before.place(), after.place());
     if fails_in_callee(finding, after) {
         return Some(observed(format!(

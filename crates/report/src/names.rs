@@ -250,8 +250,14 @@ mod tests {
             ("Key::operator<(Key const&) const", "Key::operator<"),
             ("std::map<int, int>::operator[](int const&)", "std::map::operator[]"),
             ("(anonymous namespace)::cooperator(void*)", "cooperator"),
-            ("bool std::operator==<a::List<void ()> >(a::List<void ()> const&)", "std::operator=="),
-            ("std::unique_ptr<A>::operator->[abi:nq22]() const", "std::unique_ptr::operator->"),
+            (
+                "bool std::operator==<a::List<void ()> >(a::List<void ()> const&)",
+                "std::operator==",
+            ),
+            (
+                "std::unique_ptr<A>::operator->[abi:nq22]() const",
+                "std::unique_ptr::operator->",
+            ),
             ("Gate::~Gate", "Gate::~Gate"),
             (
                 "<store::Stock>::reserve::{closure#1}",

@@ -107,8 +107,11 @@ impl Names<'_> {
             finding.object = Some(described.object(&u.memory, &u.first, &u.second));
         }
         finding.lock_remedy = shown.lock_remedy.as_ref().map(|remedy| {
-            let [unlock, taken] = [&remedy.unlock, &remedy.taken]
-                .map(|stack| stack.as_ref().map_or_else(Vec::new, |stack| described.stack(stack, false)));
+            let [unlock, taken] = [&remedy.unlock, &remedy.taken].map(|stack| {
+                stack
+                    .as_ref()
+                    .map_or_else(Vec::new, |stack| described.stack(stack, false))
+            });
             LockRemedy {
                 thread: remedy.thread.0,
                 lock: described.lock(&remedy.lock),

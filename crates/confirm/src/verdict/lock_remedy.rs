@@ -47,7 +47,10 @@ impl Judge<'_> {
             });
             if self.all_pass(pair, with_lock)? {
                 let holder = if lacking == a { b } else { a }.access.thread;
-                let traced = self.executor.run(&Plan { trace: true, ..shown.plan.clone() })?;
+                let traced = self.executor.run(&Plan {
+                    trace: true,
+                    ..shown.plan.clone()
+                })?;
                 let steps = traced.records.processes.get(process).map_or(&[][..], |own| &own.steps);
                 let takes = |own: &&Step| own.thread == holder && own.step <= step && acquires(own, lock);
                 return Ok(Some(LockRemedy {
@@ -87,7 +90,11 @@ impl Judge<'_> {
             let run = self.executor.run(&Plan { trace: true, ..plan })?;
             for meeting in meetings(pair, &run) {
                 match unlock_before(steps_until(&run, meeting.process, meeting.step), meeting) {
-                    Some(found) if remedy.as_ref().is_none_or(|known| (&known.0.unlock, known.1) == (&found.0.unlock, found.1)) => {
+                    Some(found)
+                        if remedy
+                            .as_ref()
+                            .is_none_or(|known| (&known.0.unlock, known.1) == (&found.0.unlock, found.1)) =>
+                    {
                         remedy.get_or_insert(found);
                     }
                     _ => return Ok(None),

@@ -33,7 +33,10 @@ fn task(finding: &Finding) -> Option<Hint> {
     let task = finding.tasks.iter().find(|task| task.awaits_lock())?;
     let at = task.await_point()?.place();
     Some(observed(match &task.holder {
-        Some(holder) => format!("the task at {at} waits for the lock that was taken at {}", holder.at.place()),
+        Some(holder) => format!(
+            "the task at {at} waits for the lock that was taken at {}",
+            holder.at.place()
+        ),
         None => format!("the task at {at} waits for a lock that is never released"),
     }))
 }
@@ -61,26 +64,35 @@ fn relock(finding: &Finding) -> Option<Hint> {
 
 /// A thread waits for something other than a lock, and keeps a lock from another thread.
 fn wait_under_lock(finding: &Finding) -> Option<Hint> {
-    finding.threads.iter().filter(|blocked| is_for_lock(blocked)).find_map(|blocked| {
-        let holder = finding.threads.iter().find(|t| Some(t.thread.number) == blocked.holder)?;
-        // Idle workers queue for a lock under which one of them waits for work.
-        let function = |waiting| statement(waiting).map(|frame| frame.function);
-        if is_for_lock(holder) || function(holder) == function(blocked) && holder.thread.start == blocked.thread.start {
-            return None;
-        }
-        let text = format!(
-            "{} holds {} while it waits at {}, and {} needs it",
-            who(holder.thread.number),
-            blocked.wants,
-            place(holder)?,
-            who(blocked.thread.number)
-        );
-        // Only a join says which thread would end the wait.
-        Some(match holder.holder == Some(blocked.thread.number) {
-            true => untested(format!("{text}; unlock it before waiting")),
-            false => observed(text),
+    finding
+        .threads
+        .iter()
+        .filter(|blocked| is_for_lock(blocked))
+        .find_map(|blocked| {
+            let holder = finding
+                .threads
+                .iter()
+                .find(|t| Some(t.thread.number) == blocked.holder)?;
+            // Idle workers queue for a lock under which one of them waits for work.
+            let function = |waiting| statement(waiting).map(|frame| frame.function);
+            if is_for_lock(holder)
+                || function(holder) == function(blocked) && holder.thread.start == blocked.thread.start
+            {
+                return None;
+            }
+            let text = format!(
+                "{} holds {} while it waits at {}, and {} needs it",
+                who(holder.thread.number),
+                blocked.wants,
+                place(holder)?,
+                who(blocked.thread.number)
+            );
+            // Only a join says which thread would end the wait.
+            Some(match holder.holder == Some(blocked.thread.number) {
+                true => untested(format!("{text}; unlock it before waiting")),
+                false => observed(text),
+            })
         })
-    })
 }
 
 fn cycle(finding: &Finding) -> Option<Hint> {
@@ -106,7 +118,9 @@ fn cycle(finding: &Finding) -> Option<Hint> {
             "the threads take the same locks in different orders at {}; take them in a fixed order, such as by address",
             places.first()?
         )),
-        _ => untested("the threads take their locks in a cycle; choose one order of these locks and keep to it everywhere"),
+        _ => untested(
+            "the threads take their locks in a cycle; choose one order of these locks and keep to it everywhere",
+        ),
     })
 }
 

@@ -94,7 +94,9 @@ fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) ->
     let races = others
         .iter()
         .filter(|entry| entry.channel.is_none() && entry.verdict > Verdict::Suspected);
-    let accesses = races.flat_map(|entry| &entry.accesses).filter(|access| access.kind != AccessKind::Free && test(access));
+    let accesses = races
+        .flat_map(|entry| &entry.accesses)
+        .filter(|access| access.kind != AccessKind::Free && test(access));
     let places = Vec::from_iter(accesses.filter(|access| known.insert(line(access))).map(place));
     match places.len() {
         0 => None,
@@ -141,7 +143,9 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     // If only one thread makes the write, the read may be in another branch.
     let is_shared = |write: &Access| {
         let is_there = |access: &Access| place(access) == place(write);
-        entries.iter().any(|entry| entry.accesses.iter().filter(|access| is_there(access)).count() == 2)
+        entries
+            .iter()
+            .any(|entry| entry.accesses.iter().filter(|access| is_there(access)).count() == 2)
     };
     let of_kind = |kind| accesses.iter().filter(move |access| access.kind == kind);
     let update = |read: &Access, write: &Access| {
@@ -175,14 +179,26 @@ fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
     let pairs = [(first, second), (second, first)];
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
     let text = if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
-        format!("nothing orders the access at {} before the free at {}", place(used), place(end))
+        format!(
+            "nothing orders the access at {} before the free at {}",
+            place(used),
+            place(end)
+        )
     } else if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
-        format!("nothing orders the access at {} and the destructor's at {}", place(used), place(end))
+        format!(
+            "nothing orders the access at {} and the destructor's at {}",
+            place(used),
+            place(end)
+        )
     } else {
         let (other, used) = pairs
             .iter()
             .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
-        format!("the call at {} can use the object while {} initialises or destroys it", place(used), place(other))
+        format!(
+            "the call at {} can use the object while {} initialises or destroys it",
+            place(used),
+            place(other)
+        )
     };
     Some(observed(text))
 }
@@ -213,13 +229,21 @@ fn holds(access: &Access, lock: &Lock) -> bool {
 
 /// The remedy of one entry of a finding.
 fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
-    let LockRemedy { thread, lock, unlock, taken } = entry.lock_remedy.as_ref()?;
+    let LockRemedy {
+        thread,
+        lock,
+        unlock,
+        taken,
+    } = entry.lock_remedy.as_ref()?;
     let lacking = entry.accesses.iter().find(|access| access.thread.number == *thread)?;
     let here = place(lacking);
     let name = format!("{} {}", lock.kind, lock.name);
     if !unlock.is_empty() {
         let unlocked = Call::of(unlock, true)?.at;
-        let text = format!("the other thread gets in because {name} is unlocked at {}", unlocked.place());
+        let text = format!(
+            "the other thread gets in because {name} is unlocked at {}",
+            unlocked.place()
+        );
         // An access in another function may be far away, and all that lies between would run under the lock.
         return Some(match lacking.user_frames().first()?.function == unlocked.function {
             true => untested(format!("{text}; keep it locked for the access at {here}")),
@@ -265,7 +289,9 @@ fn is_held_locally(holding: &Access, taken: &[Frame]) -> bool {
     let frames = holding.user_frames();
     let mut locking = taken.iter().filter(|frame| is_statement(frame));
     let keeper = locking.find(|caller| frames.iter().any(|frame| frame.function == caller.function));
-    keeper.zip(frames.first()).is_some_and(|(keeper, at)| keeper.file == at.file)
+    keeper
+        .zip(frames.first())
+        .is_some_and(|(keeper, at)| keeper.file == at.file)
 }
 
 fn locksets(locked: &Access, other: &Access) -> Option<Hint> {

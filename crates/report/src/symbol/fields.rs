@@ -36,7 +36,7 @@ pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option
     let is_named = |word: &str| lines.iter().any(|line| words(line).any(|own| own == word));
     let is_selected = |word: &str| lines.iter().any(|line| selects(line, word));
     candidates.retain(|candidate| match candidate.is_part {
-        true => words(&fields(candidate)).any(is_selected),
+        true => words(&fields(candidate)).last().is_some_and(is_selected),
         false => words(&fields(candidate)).any(is_named) || lines.is_empty() && candidate.is_exact,
     });
     if candidates.iter().any(|candidate| candidate.is_exact) {

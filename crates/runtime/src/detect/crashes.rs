@@ -75,7 +75,12 @@ fn stack_of_bad_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
         stack: frame.stack + 8,
         ..frame
     };
-    Some([frame.pc].into_iter().chain(stack::walk(caller, false, bounds)).collect())
+    Some(
+        [frame.pc]
+            .into_iter()
+            .chain(stack::walk(caller, false, bounds))
+            .collect(),
+    )
 }
 
 /// Records a crash, then lets it happen.
