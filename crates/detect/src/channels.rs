@@ -44,6 +44,8 @@ pub struct Channel {
     pub read_stack: u32,
     /// Whether the read acquires.
     pub acquires: bool,
+    /// Whether the read has since found the value of another statement, so that it may have been waiting for that one.
+    pub is_superseded: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -112,8 +114,12 @@ impl Channels {
                 relaxed_write: write.stack,
                 read_stack: stack(),
                 acquires,
+                is_superseded: false,
             },
         };
+        for (earlier, _) in reads.iter_mut().filter(|(earlier, _)| earlier.read == end.site) {
+            earlier.is_superseded |= earlier.write != write.end.site;
+        }
         if reads.len() == READS {
             reads.remove(0);
         }

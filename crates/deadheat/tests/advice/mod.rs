@@ -171,7 +171,7 @@ fn a_race_by_a_weak_ordering_shows_the_store_and_the_load() {
     };
     assert_has(
         advice,
-        &["store at line 14", "load at line 22", "; make the load acquire"],
+        &["store at line 14", "load at line 22", "; add acquire ordering to the load"],
     );
 }
 
@@ -196,6 +196,14 @@ fn advice_names_every_place_that_must_change() {
         (
             include_str!("../../../../cases/c/parallel/not_all_joined.c"),
             "; do the same at p.c:18:10",
+        ),
+        (
+            include_str!("../../../../cases/c/atomic/release_only_update.c"),
+            "make this operation acq_rel",
+        ),
+        (
+            include_str!("../../../../cases/c/buffers/token_position.c"),
+            "hold one mutex around both calls",
         ),
     ];
     for (number, (source, part)) in cases.into_iter().enumerate() {
@@ -259,4 +267,19 @@ fn hunter(file: &str, source: &str) -> impl Fn(&str) -> String + use<> {
         let arguments = ["hunt", "--budget", "10m", "--", program.to_str().unwrap(), mode];
         place.run(&arguments).1
     }
+}
+
+#[test]
+fn no_ordering_is_recommended_for_a_value_that_the_load_has_passed_over() {
+    let place = Place::new("advice-sequence");
+    let source = include_str!("../../../../cases/c/atomic/release_sequence_broken.c");
+    place.build_with("cc", "p.c", source, &["-O1"]);
+    let (_, report) = place.run(&["hunt", "--budget", "10m", "./p"]);
+    assert!(report.contains("F1 real") && !report.contains("acquire ordering"), "{report}");
+}
+
+#[test]
+fn a_race_of_two_frees_and_the_double_free_are_one_finding() {
+    let hunt = hunter("twice.cpp", include_str!("../../../../cases/cpp/object/deleted_twice.cpp"));
+    assert_has(&hunt(""), &["deadheat proved 1 bug "]);
 }

@@ -52,9 +52,10 @@ fn relock(finding: &Finding) -> Option<Hint> {
         let call = waiting.stack.iter().find(is_holder);
         let call = call.map(|frame| format!(", inside the call at {}", frame.place()));
         Some(observed(format!(
-            "{} still holds {} from {} when it locks it again at {}{}",
+            "{} still holds {} {} from {} when it locks it again at {}{}",
             who(waiting.thread.number),
-            waiting.wants,
+            waiting.wants.kind(),
+            first.object.as_ref()?,
             taken.place(),
             again.place(),
             call.unwrap_or_default()

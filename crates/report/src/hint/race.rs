@@ -34,7 +34,7 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
         return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
     }
-    let is_direct = first.is_direct() && second.is_direct();
+    let is_direct = [first, second].iter().all(|access| access.is_direct() && access.call.is_none());
     let explains = |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_split_in_trace(finding, places));
     if let Some([read, write]) = split_update(finding, others).filter(explains) {
         return untested(format!(
@@ -117,10 +117,12 @@ pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
             .map(Frame::place)
     };
     let (store, load) = (at(&atomics.store), at(&atomics.load)?);
+    // Either may be a read-modify-write, which must keep the ordering that it has.
     let change = match (atomics.releases, atomics.acquires, &store) {
-        (false, false, Some(_)) => "make the store release and the load acquire",
-        (false, true, Some(_)) => "make the store release",
-        (true, false, _) => "make the load acquire",
+        (false, _, Some(store)) | (_, false, Some(store)) if *store == load => "make this operation acq_rel",
+        (false, false, Some(_)) => "add release ordering to the store and acquire ordering to the load",
+        (false, true, Some(_)) => "add release ordering to the store",
+        (true, false, _) => "add acquire ordering to the load",
         _ => return None,
     };
     let store = store.map_or("a release store".into(), |place| format!("the atomic store at {place}"));

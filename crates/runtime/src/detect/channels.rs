@@ -51,7 +51,8 @@ pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteI
             ),
             is_write_relaxed: channel.relaxed_write.is_some(),
             acquires: channel.acquires,
-            is_only: found.all(|other| !other.is_atomic || (other.write, other.read) == (channel.write, channel.read)),
+            is_only: !channel.is_superseded
+                && found.all(|other| !other.is_atomic || (other.write, other.read) == (channel.write, channel.read)),
         }));
     }
 }
