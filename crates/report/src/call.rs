@@ -22,8 +22,10 @@ impl Call {
     /// library's.
     pub fn of(stack: &[Frame], through_wrappers: bool) -> Option<Call> {
         let innermost = stack.iter().position(is_statement)?;
-        let is_caller = |frame: &Frame| is_statement(frame) && !(through_wrappers && is_lock_wrapper(frame));
-        let index = stack.iter().position(is_caller).unwrap_or(innermost);
+        // A wrapper may leave the work to a function with any name, such as `lockImpl`.
+        let is_in_wrapper = |at: usize| stack[at..].iter().take(2).any(is_lock_wrapper);
+        let is_caller = |at: &usize| is_statement(&stack[*at]) && !(through_wrappers && is_in_wrapper(*at));
+        let index = (0..stack.len()).find(is_caller).unwrap_or(innermost);
         let inside = &stack[..index];
         let is_atomic_operation = |frame: &&Frame| frame.of_system() && frame.file_name().contains("atomic");
         let callee = inside.last().filter(|frame| !is_atomic_operation(frame));

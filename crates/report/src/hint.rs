@@ -191,7 +191,11 @@ fn freed(finding: &Finding) -> Option<Hint> {
 fn missed_signal(finding: &Finding) -> Option<Hint> {
     let (wait, signal) = finding.missed_signal()?;
     let (at, from) = (wait.at.as_ref()?.place(), signal.at.as_ref()?.place());
-    let is_ready = finding.ready_threads().is_some();
+    // What the users of a bare futex or a parked thread have to do is their own protocol's matter.
+    let waiter = finding.threads.iter().find(|waiting| waiting.thread.number == wait.thread)?;
+    let is_condition = waiter.wants.kind() == "condition variable"
+        || waiter.stack.iter().any(|frame| frame.function.contains("Condvar"));
+    let is_ready = finding.ready_threads().is_some() && is_condition;
     Some(match signal.number < wait.number {
         true if is_ready => tested(format!(
             "the signal at {from} comes before the wait at {at}; wait in a loop that tests a condition, and change and test it under the \

@@ -238,7 +238,8 @@ impl Marks {
     }
 
     fn atomicity(&mut self, finding: &Finding) {
-        if finding.missed_signal().is_some() && finding.window_events().is_some() {
+        let is_explained = finding.kind == FindingKind::Deadlock || finding.missed_signal().is_some();
+        if is_explained && finding.window_events().is_some() {
             return;
         }
         if let Some([opens, observes, late]) = finding.window_events() {

@@ -156,8 +156,8 @@ impl Symboliser {
     }
 
     /// The field at an offset in a heap block of this size. The functions with these `code` addresses use the block, and the `accesses`
-    /// touch the field.
-    pub fn heap_field(&mut self, code: &[u64], accesses: &[Vec<Frame>], size: u64, offset: u64) -> Option<SourceName> {
+    /// touch the field, or use it as a lock.
+    pub fn heap_field(&mut self, code: &[u64], accesses: &[Vec<Frame>], (size, offset): (u64, u64), is_lock: bool) -> Option<SourceName> {
         const CALLERS: usize = 3;
         let mut candidates = Vec::new();
         for address in code {
@@ -178,6 +178,7 @@ impl Symboliser {
                 }
             }
         }
+        candidates.retain(|candidate| !(is_lock && candidate.is_pointer));
         fields::chosen(candidates, &lines)
     }
 

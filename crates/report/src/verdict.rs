@@ -274,6 +274,10 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
             "change what keeps the test from being exhaustive"
         }
         Remaining::NotExhaustive { .. } => "use --effort exhaustive",
+        // The search has ended by itself: it leaves some edges after a finding, and those that it could not reach again.
+        Remaining::UntestedEdges { .. } if stats.stopped.is_none() && stats.price.is_none() => {
+            "fix any finding, and hunt again with another --seed"
+        }
         _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
         _ => "hunt again with a larger --budget",
     }

@@ -17,7 +17,7 @@ pub fn act(access: &Access) -> String {
         AccessKind::Read => "reads",
         AccessKind::Write => "writes",
         AccessKind::ReadWrite => "reads and writes",
-        AccessKind::Free => "frees",
+        AccessKind::Free => return "frees the memory".into(),
     };
     let atomically = if access.atomic { "atomically " } else { "" };
     let bytes = match access.size {

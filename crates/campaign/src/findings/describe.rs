@@ -336,7 +336,7 @@ impl<'n> Described<'n> {
         let stacks = Vec::from_iter(uses.iter().map(|(stack, of_site)| self.stack(stack, *of_site)));
         let all = uses.iter().map(|(stack, _)| *stack).chain([allocation]);
         let code = Vec::from_iter(all.flat_map(|stack| stack.iter().take(FIELD_FRAMES)).copied());
-        self.symbols.heap_field(&code, &stacks, size, offset)
+        self.symbols.heap_field(&code, &stacks, (size, offset), uses.iter().all(|(_, of_site)| !of_site))
     }
 
     /// The memory that a lock or a similar object is in.

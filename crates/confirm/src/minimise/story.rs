@@ -75,19 +75,31 @@ pub(super) fn of_switch(
             .enumerate()
             .filter(|(_, s)| s.step > step && s.thread != needed.of)
     };
-    if is_harness(pending) {
-        // The preemption has also held back the thread's further steps.
+    // The preemption has also held back the thread's further steps.
+    let held_back = || {
         let further = story.steps.iter().enumerate().skip(second).filter(|(_, s)| own(s)).take(MAX_HELD_BACK);
-        return further.filter(|(_, s)| !is_harness(s)).find_map(|(second, held_back)| {
+        further.filter(|(_, s)| !is_harness(s)).find_map(|(second, held_back)| {
             let mut earlier = later().take_while(|(at, _)| *at < second);
-            let first = earlier.find(|(_, s)| at_one_object(s, held_back))?.0;
-            let outcome = outcome.clone();
-            Some(Swap { first, second, outcome })
-        });
-    }
-    let first = later()
-        .find(|(_, s)| at_one_object(s, pending))
-        .or_else(|| later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s)))?
-        .0;
+            Some((earlier.find(|(_, s)| conflicts(s, held_back))?.0, second))
+        })
+    };
+    let at_object = later().find(|(_, s)| at_one_object(s, pending));
+    let resumed = story.steps.iter().enumerate().skip(second + 1).find(|(_, s)| own(s));
+    let is_overtaken = |(at, _): (usize, &Step)| resumed.is_none_or(|(resumed, _)| at < resumed);
+    let (first, second) = match at_object {
+        _ if is_harness(pending) => held_back()?,
+        Some(other) if is_overtaken(other) => (other.0, second),
+        // Nothing happens to the object before the thread runs again, so a further step of it has come too late.
+        _ => held_back().or_else(|| {
+            let next = || later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s));
+            Some((at_object.or_else(next)?.0, second))
+        })?,
+    };
     Some(Swap { first, second, outcome })
+}
+
+/// Whether the order of two steps can matter.
+fn conflicts(a: &Step, b: &Step) -> bool {
+    let only_reads = |step: &Step| step.access.is_some_and(|access| !access.kind.writes());
+    at_one_object(a, b) && !(only_reads(a) && only_reads(b))
 }

@@ -171,7 +171,11 @@ fn a_race_by_a_weak_ordering_shows_the_store_and_the_load() {
     };
     assert_has(
         advice,
-        &["store at line 14", "load at line 22", "; add acquire ordering to the load"],
+        &[
+            "store at line 14",
+            "load at line 22",
+            "; add acquire ordering to the load",
+        ],
     );
 }
 
@@ -275,11 +279,25 @@ fn no_ordering_is_recommended_for_a_value_that_the_load_has_passed_over() {
     let source = include_str!("../../../../cases/c/atomic/release_sequence_broken.c");
     place.build_with("cc", "p.c", source, &["-O1"]);
     let (_, report) = place.run(&["hunt", "--budget", "10m", "./p"]);
-    assert!(report.contains("F1 real") && !report.contains("acquire ordering"), "{report}");
+    assert!(
+        report.contains("F1 real") && !report.contains("acquire ordering"),
+        "{report}"
+    );
 }
 
 #[test]
 fn a_race_of_two_frees_and_the_double_free_are_one_finding() {
-    let hunt = hunter("twice.cpp", include_str!("../../../../cases/cpp/object/deleted_twice.cpp"));
+    let hunt = hunter(
+        "twice.cpp",
+        include_str!("../../../../cases/cpp/object/deleted_twice.cpp"),
+    );
     assert_has(&hunt(""), &["deadheat proved 1 bug "]);
+}
+
+#[test]
+fn the_place_to_fix_is_shown_behind_wrappers_and_harmless_reads() {
+    let hunt = hunter("hidden.cpp", include_str!("hidden_places.cpp"));
+    let parts = ["--> hidden.cpp:23", "after it at hidden.cpp:28", "called from notify:23"];
+    assert_has(&hunt("deadlock"), &parts);
+    assert_has(&hunt("check"), &["(add_child at hidden.cpp:38", "(close_all at hidden.cpp:45"]);
 }

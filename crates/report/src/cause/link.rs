@@ -286,7 +286,10 @@ impl<'a> Race<'a> {
     /// Whether both sides free the block, and the failure is a double free at one of them.
     fn is_double_free(&self, failure: &Finding) -> bool {
         let again = failure.freed.as_ref().and_then(|block| user_frame(&block.used.stack));
-        self.finding.accesses.iter().all(|access| access.kind == AccessKind::Free)
+        self.finding
+            .accesses
+            .iter()
+            .all(|access| access.kind == AccessKind::Free)
             && again.is_some_and(|again| self.sides.iter().any(|side| is_same_line(&side.frames[0], again)))
     }
 

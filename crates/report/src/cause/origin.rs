@@ -10,7 +10,7 @@ use crate::source::Sources;
 use std::collections::BTreeSet;
 
 /// Raise it when the same failure may be attributed to other statements than before.
-const REVISION: u32 = 1;
+const REVISION: u32 = 2;
 
 impl Site {
     /// The site of a statement that touches the variable with this path, which is called `name` unless the text names it.

@@ -105,7 +105,7 @@ fn cycle(finding: &Finding) -> Option<Hint> {
     let places: BTreeSet<String> = cycle.iter().filter_map(|waiting| place(waiting)).collect();
     Some(match (&cycle[..], places.len()) {
         ([one, other], 2) => untested(format!(
-            "take {} before {} everywhere, as at {}; {} uses the opposite order",
+            "{} is taken before {} at {}, and after it at {}; use one order everywhere, or unlock the first before taking the second",
             other.wants,
             one.wants,
             place(one)?,

@@ -14,12 +14,13 @@ fn place(access: &Access) -> String {
     frames.first().map_or_else(|| access.place(), Frame::place)
 }
 
+fn is_in_crate(access: &Access) -> bool {
+    dependency::statement_in_crate(&access.stack).is_some()
+}
+
 /// The remedy of a race.
 pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Hint {
-    if let Some(frame) = [first, second]
-        .iter()
-        .find_map(|access| dependency::statement_in_crate(&access.stack))
-    {
+    if let [Some(frame), Some(_)] = [first, second].map(|access| dependency::statement_in_crate(&access.stack)) {
         let function = dependency::function(frame);
         return observed(format!(
             "the race is inside {function}; unless unsafe code of yours shares the object, the bug is in that crate"
@@ -34,7 +35,12 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
         return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
     }
-    let is_direct = [first, second].iter().all(|access| access.is_direct() && access.call.is_none());
+    if is_in_crate(first) || is_in_crate(second) {
+        return observed("nothing orders the two accesses, and one of them is inside a dependency".into());
+    }
+    let is_direct = [first, second]
+        .iter()
+        .all(|access| access.is_direct() && access.call.is_none());
     let explains = |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_split_in_trace(finding, places));
     if let Some([read, write]) = split_update(finding, others).filter(explains) {
         return untested(format!(
@@ -207,20 +213,19 @@ fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
 
 /// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.
 pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
-    let is_in_crate = |access: &Access| dependency::statement_in_crate(&access.stack).is_some();
     if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
         return None;
     }
     let pairs = [(first, second), (second, first)];
-    let shares_access = |entry: &&Finding| {
-        entry
-            .accesses
-            .iter()
-            .any(|access| [first, second].map(place).contains(&place(access)))
+    // Another entry's runs count if it has the same two statements.
+    let is_alike = |entry: &&Finding| {
+        let own = [first, second].map(place);
+        let is_own = |access: &Access| own.contains(&place(access));
+        entry.accesses.iter().all(is_own) && pairs.iter().any(|(one, _)| !one.locks.is_empty())
     };
     let remedy = [finding]
         .into_iter()
-        .chain(others.iter().copied().filter(shares_access))
+        .chain(others.iter().copied().filter(is_alike))
         .find_map(|entry| remedy(entry, finding, others));
     remedy.or_else(|| pairs.iter().find_map(|(locked, other)| locksets(locked, other)))
 }
@@ -272,17 +277,18 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         1 => format!("the access at {} holds", places.first()?),
         count => format!("{count} other accesses hold"),
     };
-    let further = further_places(entry, others, |access| !holds(access, lock));
     // The runs have added the lock only to this entry's accesses.
-    let is_tested = further.is_none();
-    let further = further.map(|places| format!(", and at {places}")).unwrap_or_default();
+    if let Some(further) = further_places(entry, others, |access| !holds(access, lock)) {
+        return Some(observed(format!("{holders} {name}; those at {here}, {further} do not")));
+    }
     // Runs show only the callers of the test, and none of those before the first thread starts.
     let callers = match lacking.user_frames().len() {
         0 | 1 => "",
         _ => "; if other callers hold it already, lock it in this caller instead",
     };
-    let text = format!("{holders} {name}; the one at {here} does not, so hold it there too{further}{callers}");
-    Some(Hint::new(text, is_tested))
+    Some(tested(format!(
+        "{holders} {name}; the one at {here} does not, so hold it there too{callers}"
+    )))
 }
 
 /// Whether the function that keeps the lock from the stack `taken` to the access is in the file of that access. Otherwise the callers

@@ -24,6 +24,8 @@ pub(super) struct Candidate {
     pub is_exact: bool,
     /// Whether the block is much larger. Any small type fits such a block, as an element of an array.
     pub is_part: bool,
+    /// Whether the field is a pointer, and so no lock.
+    pub is_pointer: bool,
 }
 
 /// The candidate that the words of these source lines confirm, unless others contradict it. `lines` is empty if the source is missing.
@@ -76,8 +78,9 @@ impl Variables {
             let after_header = (rest <= MAX_HEADER).then_some(rest & !7);
             let starts = [element, after_header, Some(0)].into_iter().flatten();
             let names = starts.filter_map(|start| self.field(unit, named, offset.checked_sub(start)?));
-            candidates.extend(names.map(|name| Candidate {
+            candidates.extend(names.map(|(name, is_pointer)| Candidate {
                 name,
+                is_pointer,
                 is_exact: rest == 0,
                 is_part: rest > MAX_HEADER,
             }));
@@ -85,8 +88,8 @@ impl Variables {
         candidates
     }
 
-    /// The name of the field at an offset in a type. It begins at the outermost type of the user's.
-    fn field(&self, unit: &Unit, of: UnitOffset, offset: u64) -> Option<SourceName> {
+    /// The name of the field at an offset in a type, and whether it is a pointer. The name begins at the outermost type of the user's.
+    fn field(&self, unit: &Unit, of: UnitOffset, offset: u64) -> Option<(SourceName, bool)> {
         let (steps, _) = types::path(&self.debug, unit, of, offset);
         let first = steps.iter().position(|step| {
             !step.text.starts_with('[') && !self.libraries.is_library(&self.debug, unit, step.within)
@@ -103,7 +106,8 @@ impl Variables {
             .libraries
             .source_name(&self.debug, unit, root, &steps[first..])
             .unwrap_or_else(whole);
-        name.name.contains('.').then_some(name)
+        let is_pointer = types::resolve(unit, steps.last()?.of).is_some_and(|of| of.tag() == gimli::DW_TAG_pointer_type);
+        name.name.contains('.').then_some((name, is_pointer))
     }
 
     /// The types of the variables of the function with this code address, and then those of its unit's static variables.

@@ -70,6 +70,8 @@ pub(super) struct Step {
     pub text: String,
     /// The type of the value.
     pub within: UnitOffset,
+    /// The type of the member or element.
+    pub of: UnitOffset,
 }
 
 /// The way from a variable of this type to the member or element at an offset, and the offset that is left in that.
@@ -86,6 +88,7 @@ pub(super) fn path(debug: &Debug, unit: &Unit, mut at: UnitOffset, mut offset: u
         steps.push(Step {
             text: part,
             within: entry.offset(),
+            of: next,
         });
         (at, offset) = (next, rest);
     }

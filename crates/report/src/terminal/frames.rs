@@ -8,6 +8,8 @@ use std::fmt::{Result, Write};
 
 /// The most frames of a stack that are shown without `--verbose`.
 const MAX_FRAMES: usize = 3;
+/// The most further ones that are named in one line.
+const MAX_CALLERS: usize = 8;
 
 /// Writes a stack. With `is_introduced`, its first statement has been named already.
 pub fn write(out: &mut String, stack: &[Frame], is_introduced: bool, verbose: bool) -> Result {
@@ -51,13 +53,20 @@ fn folded(stack: &[Frame], most: usize, is_introduced: bool) -> Vec<String> {
     // clang makes two functions of one OpenMP region.
     frames.dedup_by(|a, b| a.function.contains(".omp") && names::function(&a.function) == names::function(&b.function));
     let entry = library_entry(stack).map(|entry| format!("inside {entry}"));
-    let more = frames.len().saturating_sub(most);
-    let shown = frames.into_iter().take(most).skip(usize::from(is_introduced));
-    let mut lines: Vec<String> = entry.into_iter().chain(shown.map(in_short)).collect();
-    if let Some(last) = lines.last_mut().filter(|_| more > 0) {
-        *last += &format!(" (and {})", crate::words::count(more as u64, "more caller"));
+    let further = frames.split_off(most.min(frames.len()));
+    let shown = frames.into_iter().skip(usize::from(is_introduced)).map(in_short);
+    entry.into_iter().chain(shown).chain(callers(&further)).collect()
+}
+
+/// One line with the names and line numbers of further frames.
+fn callers(frames: &[&Frame]) -> Option<String> {
+    let name = |frame: &&Frame| format!("{}:{}", names::library_function(&frame.function), frame.line);
+    let named = Vec::from_iter(frames.iter().take(MAX_CALLERS).map(name)).join(", ");
+    match frames.len() {
+        0 => None,
+        1..=MAX_CALLERS => Some(format!("called from {named}")),
+        all => Some(format!("called from {named} and {} more", all - MAX_CALLERS)),
     }
-    lines
 }
 
 /// The library function that the user's innermost statement calls, with its crate.

@@ -15,7 +15,7 @@ pub(super) fn notices(baseline: &Baseline, was_made: bool, limits: &Limits) -> V
         let (all, longest) = (baseline.endless().1, baseline.elapsed);
         told.push(BaselineNotice::Stopped { stopped, all, longest }.into());
     }
-    let ended = baseline.run.records.ended.is_some();
+    let ended = baseline.run.records.ended.is_some() && baseline.run.records.deadlock.is_none();
     if ended
         && baseline
             .run
