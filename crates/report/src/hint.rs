@@ -192,7 +192,10 @@ fn missed_signal(finding: &Finding) -> Option<Hint> {
     let (wait, signal) = finding.missed_signal()?;
     let (at, from) = (wait.at.as_ref()?.place(), signal.at.as_ref()?.place());
     // What the users of a bare futex or a parked thread have to do is their own protocol's matter.
-    let waiter = finding.threads.iter().find(|waiting| waiting.thread.number == wait.thread)?;
+    let waiter = finding
+        .threads
+        .iter()
+        .find(|waiting| waiting.thread.number == wait.thread)?;
     let is_condition = waiter.wants.kind() == "condition variable"
         || waiter.stack.iter().any(|frame| frame.function.contains("Condvar"));
     let is_ready = finding.ready_threads().is_some() && is_condition;

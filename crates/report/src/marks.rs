@@ -265,6 +265,10 @@ impl Marks {
         else {
             return;
         };
+        // The use and the free say more than a gap inside one statement.
+        if finding.freed.is_some() && is_same_place(before, after) {
+            return;
+        }
         let (thread, other) = (who(resumed.thread), who(between.thread));
         self.add(Some(after), resumed.thread, format!("third: {thread} continues here"));
         self.add(Some(before), resumed.thread, format!("first: {thread} runs up to here"));

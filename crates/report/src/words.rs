@@ -33,6 +33,13 @@ pub fn short(function: &str) -> String {
     names::function(function)
 }
 
+/// The compiler's record of a function ends at an anonymous namespace, and the stack has the whole name.
+fn function_of(access: &Access) -> String {
+    let mut names = access.stack.iter().map(|frame| &frame.function);
+    let whole = names.find(|name| access.function.ends_with("::") && name.contains(&access.function));
+    short(whole.unwrap_or(&access.function))
+}
+
 /// ``mutex `m` ``, or ``read-write lock `l` for reading``.
 pub fn lock(lock: &Lock) -> String {
     format!("{} {}{}", lock.kind, lock.name, if lock.shared { " for reading" } else { "" })
@@ -202,7 +209,7 @@ pub fn summary(finding: &Finding) -> String {
     let parts: Vec<String> = finding
         .accesses
         .iter()
-        .map(|a| format!("{} at {} in {}", access(a.kind), a.place(), short(&a.function)))
+        .map(|a| format!("{} at {} in {}", access(a.kind), a.place(), function_of(a)))
         .collect();
     if !parts.is_empty() {
         text += &format!(": {}", parts.join(", "));

@@ -13,9 +13,10 @@ mod sentences;
 use crate::findings::describe::{Described, Names, ending};
 use crate::findings::tasks;
 use crate::program::context::Context;
+use deadheat_confirm::Outcome;
 use deadheat_confirm::candidate::Shown;
 use deadheat_confirm::minimise::{Story, Swap};
-use deadheat_model::{ByteRange, ObjectId, ObjectKind, ThreadId, WaitReason};
+use deadheat_model::{ByteRange, Evidence, ObjectId, ObjectKind, ThreadId, WaitReason};
 use deadheat_report::debugger::Position;
 use deadheat_report::finding::{self, Event};
 use deadheat_wire::record::{Deadlock, Step, StepKind};
@@ -36,7 +37,7 @@ struct Matter {
 }
 
 impl Matter {
-    fn of(story: &Story, deadlock: Option<&Deadlock>) -> Matter {
+    fn of(story: &Story, deadlock: Option<&Deadlock>, fails: bool) -> Matter {
         let mut matter = Matter::default();
         if let Some(swap) = &story.swap {
             matter.add(&story.steps[swap.first]);
@@ -68,8 +69,15 @@ impl Matter {
         for step in story.steps.iter().filter(|s| lost.contains(&s.step)) {
             matter.add(step);
         }
-        if matter.objects.is_empty() && matter.bytes.is_empty() {
+        let is_undecided = fails && matter.objects.is_empty() && matter.bytes.is_empty();
+        if is_undecided {
             story.steps.iter().rev().take(LAST_STEPS).for_each(|step| matter.add(step));
+        }
+        if is_undecided || fails && story.switches.last().is_some_and(|last| last.timeout) {
+            // A check may fail because it has waited in vain for a thread that is stuck.
+            let last: HashMap<ThreadId, &Step> = story.steps.iter().map(|step| (step.thread, step)).collect();
+            let waits = last.into_values().filter(|step| step.kind == StepKind::Waits);
+            matter.objects.extend(waits.filter_map(|step| step.object));
         }
         matter
     }
@@ -112,7 +120,9 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     };
     let deadlock = shown.run.records.deadlock.as_ref();
     let own = deadlock.filter(|d| d.process == story.process);
-    let matter = Matter::of(story, own.map(|d| &d.record));
+    // The end of a run that passes says nothing about its race.
+    let fails = shown.evidence != Evidence::Unordered || Outcome::of(&shown.run).as_harm().is_some();
+    let matter = Matter::of(story, own.map(|d| &d.record), fails);
     plot.follow(story, &matter);
     let is_sequential = deadheat_confirm::weak::choices(&shown.run).is_empty();
     let mut teller = Teller {
@@ -156,8 +166,8 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             second: second as u32 + 1,
             outcome: match swap.outcome {
                 // Such runs are ended after their first rounds.
-                deadheat_confirm::Outcome::Exit(0) if shown.plan.extension.second.max_steps > 0 => "the program goes on".into(),
-                deadheat_confirm::Outcome::Exit(0) if is_judged_by_harness(&shown.run) => "the test passes".into(),
+                Outcome::Exit(0) if shown.plan.extension.second.max_steps > 0 => "the program goes on".into(),
+                Outcome::Exit(0) if is_judged_by_harness(&shown.run) => "the test passes".into(),
                 _ => ending(&swap.outcome),
             },
             first_stack: teller.stack(&story.steps[swap.first]),

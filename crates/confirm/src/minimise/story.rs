@@ -89,17 +89,20 @@ pub(super) fn of_switch(
     let (first, second) = match at_object {
         _ if is_harness(pending) => held_back()?,
         Some(other) if is_overtaken(other) => (other.0, second),
-        // Nothing happens to the object before the thread runs again, so a further step of it has come too late.
-        _ => held_back().or_else(|| {
-            let next = || later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s));
-            Some((at_object.or_else(next)?.0, second))
+        // Nothing happens to the object before the thread runs again. A read has then not mattered, but a further step has.
+        _ => held_back().filter(|_| only_reads(pending)).or_else(|| {
+            let next = later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s));
+            Some((next.or(at_object)?.0, second))
         })?,
     };
     Some(Swap { first, second, outcome })
 }
 
+fn only_reads(step: &Step) -> bool {
+    step.access.is_some_and(|access| !access.kind.writes())
+}
+
 /// Whether the order of two steps can matter.
 fn conflicts(a: &Step, b: &Step) -> bool {
-    let only_reads = |step: &Step| step.access.is_some_and(|access| !access.kind.writes());
     at_one_object(a, b) && !(only_reads(a) && only_reads(b))
 }

@@ -2,8 +2,8 @@
 #include <atomic>
 #include <cassert>
 #include <pthread.h>
+#include <semaphore>
 #include <thread>
-
 struct Mutex {
     pthread_mutex_t inner = PTHREAD_MUTEX_INITIALIZER;
     void lockImpl() { pthread_mutex_lock(&inner); }
@@ -47,10 +47,22 @@ bool has_child;
         is_child_open = false;
 }
 
+std::binary_semaphore work(0), done(0);
+
+[[gnu::noinline]] void serve() {
+    if (!is_open) work.acquire();
+    done.release();
+}
+
 int main(int, char **arguments) {
     if (arguments[1][0] == 'd') {
         std::jthread first(notify), second([] { remove(); });
         return 0;
+    }
+    if (arguments[1][0] == 't') {
+        std::thread(serve).detach();
+        is_open = false;
+        assert(done.try_acquire_for(std::chrono::seconds(5)));
     }
     { std::jthread first(add_child), second(close_all); }
     assert(!is_child_open);

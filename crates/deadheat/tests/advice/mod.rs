@@ -297,7 +297,15 @@ fn a_race_of_two_frees_and_the_double_free_are_one_finding() {
 #[test]
 fn the_place_to_fix_is_shown_behind_wrappers_and_harmless_reads() {
     let hunt = hunter("hidden.cpp", include_str!("hidden_places.cpp"));
-    let parts = ["--> hidden.cpp:23", "after it at hidden.cpp:28", "called from notify:23"];
+    let parts = [
+        "--> hidden.cpp:23",
+        "after it at hidden.cpp:28",
+        "called from notify:23",
+    ];
     assert_has(&hunt("deadlock"), &parts);
-    assert_has(&hunt("check"), &["(add_child at hidden.cpp:38", "(close_all at hidden.cpp:45"]);
+    assert_has(&hunt("timeout"), &["T1 waits", "(serve at hidden.cpp:53"]);
+    assert_has(
+        &hunt("check"),
+        &["(add_child at hidden.cpp:38", "(close_all at hidden.cpp:45"],
+    );
 }

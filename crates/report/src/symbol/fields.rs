@@ -106,7 +106,8 @@ impl Variables {
             .libraries
             .source_name(&self.debug, unit, root, &steps[first..])
             .unwrap_or_else(whole);
-        let is_pointer = types::resolve(unit, steps.last()?.of).is_some_and(|of| of.tag() == gimli::DW_TAG_pointer_type);
+        let is_pointer =
+            types::resolve(unit, steps.last()?.of).is_some_and(|of| of.tag() == gimli::DW_TAG_pointer_type);
         name.name.contains('.').then_some((name, is_pointer))
     }
 
