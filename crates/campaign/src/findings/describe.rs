@@ -286,7 +286,7 @@ impl<'n> Described<'n> {
                     object.name = code.find_map(|code| self.symbols.python_field(*code, name, size, object.offset));
                     object.python_type = Some(name.into());
                 } else {
-                    object.field = self.field((object.size, object.offset), &[(&a.stack, true), (&b.stack, true)], stack);
+                    object.field = self.field((object.size, object.offset), &[(&a.stack, true), (&b.stack, true)], stack, false);
                 }
                 None
             }
@@ -332,11 +332,11 @@ impl<'n> Described<'n> {
     }
 
     /// The field at an offset in a heap block of a size. Each of its `uses` is a stack, with whether that begins at a site.
-    pub(crate) fn field(&mut self, (size, offset): (u64, u64), uses: &[(&[u64], bool)], allocation: &[u64]) -> Option<SourceName> {
+    pub(crate) fn field(&mut self, (size, offset): (u64, u64), uses: &[(&[u64], bool)], allocation: &[u64], is_lock: bool) -> Option<SourceName> {
         let stacks = Vec::from_iter(uses.iter().map(|(stack, of_site)| self.stack(stack, *of_site)));
         let all = uses.iter().map(|(stack, _)| *stack).chain([allocation]);
         let code = Vec::from_iter(all.flat_map(|stack| stack.iter().take(FIELD_FRAMES)).copied());
-        self.symbols.heap_field(&code, &stacks, (size, offset), uses.iter().all(|(_, of_site)| !of_site))
+        self.symbols.heap_field(&code, &stacks, (size, offset), is_lock)
     }
 
     /// The memory that a lock or a similar object is in.

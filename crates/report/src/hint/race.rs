@@ -139,8 +139,8 @@ pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
     })
 }
 
-/// The places of a read and a later write of one variable, in one function or in two that it calls. Both accesses of the race must be
-/// among them, so that one mutex across the two is enough.
+/// The places of a read and a later write of one variable in one function. No entry may have another access, so that one mutex
+/// across the two is enough.
 fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let entries = others
         .iter()
@@ -158,10 +158,10 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let of_kind = |kind| accesses.iter().filter(move |access| access.kind == kind);
     let update = |read: &Access, write: &Access| {
         let covers = |access: &Access| [place(read), place(write)].contains(&place(access));
-        let mut callers = read.user_frames().into_iter().zip(write.user_frames()).take(2);
-        let (from, to) = callers.find(|(from, to)| from.function == to.function)?;
-        let is_update = from.line <= to.line && !is_same_place(&from, &to);
-        (is_update && is_shared(write) && finding.accesses.iter().all(covers)).then(|| [from.place(), to.place()])
+        let [from, to] = [read, write].map(|access| access.user_frames().into_iter().next());
+        let (from, to) = (from?, to?);
+        let is_update = from.function == to.function && from.line <= to.line && !is_same_place(&from, &to);
+        (is_update && is_shared(write) && accesses.iter().copied().all(covers)).then(|| [from.place(), to.place()])
     };
     of_kind(AccessKind::Read).find_map(|read| of_kind(AccessKind::Write).find_map(|write| update(read, write)))
 }
