@@ -240,7 +240,9 @@ fn misused(misuse: &Misuse) -> Option<&'static str> {
         UnlockByAnother => "unlock in the thread that locked; to pass a signal between threads, use a semaphore",
         UnlockUnlocked => "remove this unlock, or add the lock that is missing on this path",
         DestroyHeld | FreeHeld | StackOfHeld => "unlock it first, and wait until no other thread uses it",
-        DestroyAwaited | UseDestroyed | UseAfterReturn => "keep it alive until every thread that uses it has finished with it",
+        DestroyAwaited | UseDestroyed | UseAfterReturn => {
+            "keep it alive until every thread that uses it has finished with it"
+        }
         WaitUnheld => "lock the mutex before waiting with it",
         TwoMutexes => "use one mutex for all waits on this condition variable",
         JoinJoined | JoinJoining | JoinDetached | DetachDetached | DetachJoined => {

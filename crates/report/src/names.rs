@@ -93,8 +93,8 @@ fn operator(part: &str) -> Option<(&str, String)> {
     if rest.starts_with(is_word) || before.ends_with(is_word) {
         return None;
     }
-    let symbol = OPERATORS.iter().find(|symbol| rest.starts_with(**symbol));
-    let symbol = symbol.map_or_else(|| rest.split(['(', '<']).next().unwrap_or_default(), |symbol| symbol);
+    let symbol = OPERATORS.into_iter().find(|symbol| rest.starts_with(symbol));
+    let symbol = symbol.unwrap_or_else(|| rest.split(['(', '<']).next().unwrap_or_default());
     let symbol = symbol.split("[abi:").next().unwrap_or(symbol);
     Some((before, format!("operator{symbol}")))
 }

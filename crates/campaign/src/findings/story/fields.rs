@@ -10,8 +10,15 @@ use std::collections::BTreeSet;
 /// The fields that these events use, and those of the locks that their threads hold. The last step at an address tells its type.
 pub(super) fn of(described: &mut Described<'_>, events: &[Event], steps: &[Step]) -> Vec<FieldAt> {
     let locks = events.iter().flat_map(|event| &event.locks).map(|lock| &lock.name);
-    let is_lock = |address: u64| locks.clone().any(|name| matches!(name, Name::Address(own, _) if *own == address));
-    let names = events.iter().filter_map(|event| event.object.as_ref()).chain(locks.clone());
+    let is_lock = |address: u64| {
+        locks
+            .clone()
+            .any(|name| matches!(name, Name::Address(own, _) if *own == address))
+    };
+    let names = events
+        .iter()
+        .filter_map(|event| event.object.as_ref())
+        .chain(locks.clone());
     let mut wanted = BTreeSet::from_iter(names.filter_map(|name| match name {
         Name::Address(address, Some(_)) => Some(*address),
         _ => None,
@@ -30,7 +37,12 @@ pub(super) fn of(described: &mut Described<'_>, events: &[Event], steps: &[Step]
         };
         let place = (*len, wanted.take(&address)?.wrapping_sub(*start));
         let name = described
-            .field(place, &[(&step.stack, step.access.is_some())], stack, step.access.is_none() || is_lock(address))?
+            .field(
+                place,
+                &[(&step.stack, step.access.is_some())],
+                stack,
+                step.access.is_none() || is_lock(address),
+            )?
             .name;
         Some(FieldAt {
             address,
