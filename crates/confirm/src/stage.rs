@@ -12,6 +12,7 @@ pub mod in_place;
 mod judging;
 mod place;
 mod scenarios;
+mod serial;
 mod serving;
 mod shared_files;
 mod traced;
@@ -138,7 +139,7 @@ pub struct Stage {
     pub(crate) hangs: Mutex<Hangs>,
     /// The code, files and variables that the runs used.
     usage: Mutex<usage::Usage>,
-    specifications: scenarios::Specifications,
+    specifications: serial::Specifications,
 }
 
 /// What stages of one program share.

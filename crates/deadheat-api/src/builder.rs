@@ -5,7 +5,7 @@ mod operations;
 use crate::argument::Argument;
 use crate::definition::{Constructor, Definition, Maker, Object};
 use crate::model::Model;
-use crate::protocol::description::{Description, Kind};
+use crate::protocol::description::{Description, Kind, REVISION};
 use crate::protocol::scenario::Scenario;
 use operations::{Scope, operations, owned_operations};
 use std::fmt::Debug;
@@ -24,7 +24,8 @@ pub struct Test<S, P = ()>(Scope, PhantomData<(S, P)>);
 #[must_use]
 pub struct Handle<H>(Scope, PhantomData<H>);
 
-/// The operations of a guard. `drop` is one of them. While a thread has a guard, it calls nothing else.
+/// The operations of a guard. `drop` is one of them. A thread may keep several guards, but does not use a handle while it has a guard
+/// from it.
 #[must_use]
 pub struct Guard<G>(Scope, PhantomData<G>);
 
@@ -33,11 +34,12 @@ fn begin(kinds: &[Kind], construct: Constructor<Vec<Object>>) -> Scope {
     let location = Location::caller();
     let mut definition = Definition {
         description: Description {
+            revision: REVISION,
             file: location.file().into(),
             lines: (location.line(), 0),
             ..Description::default()
         },
-        construct,
+        constructors: vec![construct],
         bodies: Vec::new(),
         makers: Vec::new(),
         invariants: Vec::new(),
@@ -51,6 +53,13 @@ fn begin(kinds: &[Kind], construct: Constructor<Vec<Object>>) -> Scope {
     }
 }
 
+fn of_pair<A: 'static, B: 'static>(construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Constructor<Vec<Object>> {
+    Box::new(move || {
+        let (first, second) = construct();
+        vec![Box::new(()), Box::new(first), Box::new(second)]
+    })
+}
+
 impl<S: Sync + 'static> Test<S> {
     /// A test of an object that all threads share. Each execution makes a new one.
     #[track_caller]
@@ -60,20 +69,32 @@ impl<S: Sync + 'static> Test<S> {
             PhantomData,
         )
     }
+
+    /// A further constructor. Each scenario uses one of them.
+    #[track_caller]
+    pub fn constructor(mut self, name: &str, construct: impl Fn() -> S + Send + Sync + 'static) -> Self {
+        self.0
+            .definition
+            .add_constructor(name, Box::new(move || vec![Box::new(construct())]));
+        self
+    }
 }
 
 impl<A: Send + 'static, B: Send + 'static> Test<(), (A, B)> {
     /// A test of two handles, such as the ends of a channel. [`first`](Test::first) and [`second`](Test::second) list their operations.
     #[track_caller]
     pub fn pair(construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Self {
-        let construct = move || -> Vec<Object> {
-            let (first, second) = construct();
-            vec![Box::new(()), Box::new(first), Box::new(second)]
-        };
         Test(
-            begin(&[Kind::Shared, Kind::Unique, Kind::Unique], Box::new(construct)),
+            begin(&[Kind::Shared, Kind::Unique, Kind::Unique], of_pair(construct)),
             PhantomData,
         )
+    }
+
+    /// A further constructor. Each scenario uses one of them.
+    #[track_caller]
+    pub fn constructor(mut self, name: &str, construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Self {
+        self.0.definition.add_constructor(name, of_pair(construct));
+        self
     }
 
     /// Names the first handle, and lists its operations.
@@ -130,7 +151,8 @@ impl<S: Sync + 'static, P> Test<S, P> {
 
     /// A sequential model, whose results take the place of those of serial runs. They are compared as `Debug` prints them.
     ///
-    /// List each operation that changes the structure. The model does not apply to a serial run with a blocked call or a future.
+    /// List each operation that changes the structure. The model does not apply to a serial run with a blocked call, a future or a further
+    /// constructor.
     #[track_caller]
     pub fn model<M: 'static>(
         mut self,
@@ -190,6 +212,15 @@ impl<S: Sync + 'static, P> Test<S, P> {
         self
     }
 
+    /// Lets a call of this operation stay blocked although a new one would return.
+    #[track_caller]
+    pub fn may_block(mut self, name: &str) -> Self {
+        for operation in self.0.definition.named(name) {
+            self.0.definition.description.operations[operation].may_block = true;
+        }
+        self
+    }
+
     /// Lets payloads outlive the structure, as with deferred reclamation.
     pub fn may_leak(mut self) -> Self {
         self.0.definition.description.may_leak = true;
@@ -198,7 +229,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
 
     /// Tries only this scenario, and those of further such calls: `"[push(1)] push(2), pop() | pop() [len()]"`.
     ///
-    /// `|` separates threads. The calls in brackets run before and after them.
+    /// `|` separates threads. The calls in brackets run before and after them. `"NAME: "` in front selects a further constructor.
     #[track_caller]
     pub fn scenario(mut self, text: &str) -> Self {
         let test = &mut self.0.definition.description;

@@ -20,7 +20,7 @@ pub(crate) type Invariant = Box<dyn Fn(&Holdings) + Send + Sync>;
 /// What one thread can use.
 pub(crate) struct Holdings {
     pub shared: *const dyn Any,
-    /// Its own object of each kind.
+    /// Its own object of each kind; of guards, the newest.
     pub own: Vec<Option<Object>>,
 }
 
@@ -51,8 +51,8 @@ impl Holdings {
 /// See the module.
 pub(crate) struct Definition {
     pub description: Description,
-    /// Makes the shared object, and the handles that come with it.
-    pub construct: Constructor<Vec<Object>>,
+    /// Each makes the shared object, and the handles that come with it.
+    pub constructors: Vec<Constructor<Vec<Object>>>,
     /// For each operation.
     pub bodies: Vec<Body>,
     /// For each kind.
@@ -69,7 +69,28 @@ pub(crate) struct Usage {
     pub produces: Option<usize>,
 }
 
+#[track_caller]
+fn check_name(name: &str) {
+    let is_allowed = |c: char| c.is_alphanumeric() || "_.:-".contains(c);
+    assert!(
+        !name.is_empty() && name.chars().all(is_allowed),
+        "the name {name:?} may only have letters, digits and `_.:-`"
+    );
+}
+
 impl Definition {
+    #[track_caller]
+    pub fn add_constructor(&mut self, name: &str, construct: Constructor<Vec<Object>>) {
+        check_name(name);
+        let names = &mut self.description.constructors;
+        assert!(
+            names.iter().all(|own| own != name),
+            "two constructors are named `{name}`"
+        );
+        names.push(name.into());
+        self.constructors.push(construct);
+    }
+
     pub fn add_kind(&mut self, kind: Kind, maker: Option<Maker>) -> usize {
         self.description.kinds.push(kind);
         self.makers.push(maker);
@@ -78,11 +99,7 @@ impl Definition {
 
     #[track_caller]
     pub fn add_operation(&mut self, name: String, usage: Usage, arguments: Vec<Domain>, body: Body) {
-        let is_allowed = |c: char| c.is_alphanumeric() || "_.:-".contains(c);
-        assert!(
-            !name.is_empty() && name.chars().all(is_allowed),
-            "the name {name:?} may only have letters, digits and `_.:-`"
-        );
+        check_name(&name);
         assert!(
             self.description.find(&name).is_none(),
             "two operations are named `{name}`"
@@ -105,6 +122,7 @@ impl Definition {
             arguments,
             is_ignored: false,
             failures: Vec::new(),
+            may_block: false,
         });
         self.bodies.push(body);
     }

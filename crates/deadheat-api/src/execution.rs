@@ -15,11 +15,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Decides when the calls of an execution begin.
 pub(crate) trait Pace: Sync {
-    /// Returns when this part may make its next call.
-    fn before(&self, _part: usize, _is_first: bool) {}
+    /// Returns when this part may make its next call, with these holdings.
+    fn before(&self, _part: usize, _is_first: bool, _holdings: &Holdings) {}
 
     /// The part's call has ended.
     fn after(&self, _part: usize, _has_panicked: bool) {}
+
+    /// Returns when a thread that has made its calls may end.
+    fn before_exit(&self) {}
 }
 
 pub(crate) struct Execution<'a> {
@@ -39,7 +42,10 @@ pub(crate) fn message(panic: &(dyn Any + Send)) -> &str {
 impl Execution<'_> {
     pub fn run(&self) {
         let (ledger, kinds): (Ledger, _) = (Box::leak(Box::new(Counter::new(0))), self.definition.makers.len());
-        let mut own: Vec<_> = (self.definition.construct)().into_iter().map(Some).collect();
+        let mut own: Vec<_> = self.definition.constructors[self.scenario.constructor]()
+            .into_iter()
+            .map(Some)
+            .collect();
         own.resize_with(kinds, || None);
         let shared = own[0].take().expect("the constructor makes the shared object");
         let mut main = Holdings { shared: &*shared, own };
@@ -49,6 +55,7 @@ impl Execution<'_> {
             let start = |(part, mut holdings)| {
                 scope.spawn(move || {
                     self.make_calls(part, &mut holdings, ledger);
+                    self.pace.before_exit();
                     holdings
                 })
             };
@@ -113,9 +120,15 @@ impl Execution<'_> {
     }
 
     fn make_calls(&self, part: usize, holdings: &mut Holdings, ledger: Ledger) {
-        let start = self.scenario.start_of(part);
+        let (test, start) = (&self.definition.description, self.scenario.start_of(part));
+        // The guards that newer ones of their kinds cover.
+        let mut covered = Vec::new();
         for (number, call) in (start..).zip(&self.scenario.parts[part]) {
-            self.pace.before(part, number == start);
+            let operation = &test.operations[call.operation];
+            if let Some(kind) = operation.produces.filter(|kind| test.is_guard(*kind)) {
+                covered.push((kind, holdings.own[kind].take()));
+            }
+            self.pace.before(part, number == start, holdings);
             self.log.note(Note::Call, number, "");
             let mut numbers = Numbers {
                 left: &call.arguments,
@@ -123,6 +136,12 @@ impl Execution<'_> {
             };
             let body = Some(&self.definition.bodies[call.operation]).filter(|_| !call.is_omitted);
             let result = catch_unwind(AssertUnwindSafe(|| body?(holdings, &mut numbers)));
+            let released = covered
+                .iter()
+                .rposition(|(kind, _)| operation.consumes && *kind == operation.receiver);
+            if let Some(at) = released {
+                holdings.own[operation.receiver] = covered.remove(at).1;
+            }
             match &result {
                 Ok(result) => self
                     .log

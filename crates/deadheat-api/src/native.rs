@@ -2,7 +2,7 @@
 
 mod panics;
 
-use crate::definition::Definition;
+use crate::definition::{Definition, Holdings};
 use crate::execution::{Execution, Pace, message};
 use crate::log::Log;
 use crate::protocol::check::{Check, SerialRuns, Verdict};
@@ -10,8 +10,8 @@ use crate::protocol::description::Description;
 use crate::protocol::generate::Generator;
 use crate::protocol::history::History;
 use crate::protocol::scenario::Scenario;
-use crate::protocol::table;
-use crate::serial;
+use crate::protocol::{orders, table};
+use crate::serial::Serial;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -41,7 +41,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 struct Together(AtomicUsize, usize);
 
 impl Pace for Together {
-    fn before(&self, part: usize, is_first: bool) {
+    fn before(&self, part: usize, is_first: bool, _: &Holdings) {
         if is_first && (1..=self.1).contains(&part) {
             self.0.fetch_sub(1, Ordering::Relaxed);
             while self.0.load(Ordering::Relaxed) > 0 {
@@ -63,10 +63,19 @@ struct Specification<'a> {
 impl Specification<'_> {
     /// None if one of them ends with a blocked call or panics. Without deadheat's clock, such a scenario is not worth its waits.
     fn runs(&mut self, scenario: &Scenario) -> Option<SerialRuns> {
-        let run = |order: Vec<usize>| {
+        let run = |(order, keeps_threads): (Vec<usize>, bool)| {
             let attempt = |patience| {
                 let log = Log::new(None, scenario.calls().count());
-                serial::run(self.definition, scenario, order.clone(), log, patience)
+                let (definition, order) = (self.definition, &order);
+                Serial {
+                    definition,
+                    scenario,
+                    order,
+                    patience,
+                    keeps_threads,
+                    hasty: &[],
+                }
+                .run(vec![log], || ())
             };
             let (earlier_panics, mut history) = (panics::count(), attempt(self.patience));
             if history.leaked.is_none() && panics::count() > earlier_panics {
@@ -78,9 +87,11 @@ impl Specification<'_> {
             }
             (history.leaked.is_some() && history.panic().is_none()).then_some(history)
         };
+        // The repetition also shows the results that depend on thread numbers.
+        let all = || orders::all(scenario).into_iter().map(|order| (order, false));
         self.known
             .entry(scenario.clone())
-            .or_insert_with(|| serial::all_orders(scenario).into_iter().map(run).collect())
+            .or_insert_with(|| all().chain([(orders::first(scenario), true)]).map(run).collect())
             .clone()
     }
 }
@@ -99,7 +110,10 @@ fn scenarios(test: &Description) -> Vec<Scenario> {
         .cycle()
         .take(SCENARIOS)
         .filter_map(|steps| generator.scenario(steps));
-    random.filter(|scenario| scenario.orders() <= MAX_ORDERS).collect()
+    // A call beside a guard may block its own thread, which would be left behind.
+    random
+        .filter(|scenario| scenario.orders() <= MAX_ORDERS && !scenario.is_nested(test))
+        .collect()
 }
 
 /// Returns the report of the first failure.
@@ -130,11 +144,12 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
                 scenario,
                 history: &history,
                 is_real_time: true,
+                excused: &[],
             };
             let failure = panic.or_else(|| {
                 let failures = specifications
                     .iter_mut()
-                    .map(|known| failure(check.verdict(&mut |scenario| known.runs(scenario))));
+                    .map(|known| failure(check.verdict(&mut |scenario: &Scenario| known.runs(scenario))));
                 failures.collect::<Option<Vec<_>>>()?.pop().map(String::from)
             });
             if let Some(failure) = failure {

@@ -6,7 +6,9 @@
 pub mod check;
 pub mod description;
 pub mod generate;
+pub mod guards;
 pub mod history;
+pub mod orders;
 pub mod scenario;
 pub mod table;
 
@@ -16,3 +18,11 @@ pub const RUN: &str = "run";
 pub const SERIAL: &str = "serial";
 /// The same for only the first and the last order.
 pub const PROBE: &str = "probe";
+/// The first word of a request for one serial run. The parts of its [order](orders) follow, and at most one of the next three words.
+pub const ORDER: &str = "order";
+/// Each thread stays alive until all have made their calls.
+pub const ALIVE: &str = "alive";
+/// The run is made twice, by the same main thread.
+pub const TWICE: &str = "twice";
+/// The numbers of the calls follow that do not get the time to reach a timeout of their own before the next call begins.
+pub const HASTY: &str = "hasty";

@@ -4,10 +4,11 @@ use crate::definition::Definition;
 use crate::execution::{Execution, Pace};
 use crate::hooks::Hooks;
 use crate::log::Log;
+use crate::native;
 use crate::protocol::history::Note;
 use crate::protocol::scenario::Scenario;
-use crate::protocol::{PROBE, RUN};
-use crate::{native, serial};
+use crate::protocol::{ALIVE, HASTY, ORDER, PROBE, RUN, TWICE, orders};
+use crate::serial::Serial;
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,33 +39,50 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
         return native::stress(&definition);
     };
     let mut lines = request.lines();
-    let mode = lines.next();
+    let words = Vec::from_iter(lines.next().unwrap_or_default().split_whitespace());
+    let mode = words.first().copied();
+    let mut lists = words.split(|word| *word == HASTY);
+    let mut numbers = || Vec::from_iter(lists.next().into_iter().flatten().filter_map(|word| word.parse().ok()));
+    let (order, hasty): (Vec<usize>, _) = (numbers(), numbers());
     for (number, text) in lines.enumerate() {
         let scenario = Scenario::parse(text, &definition.description)
             .map_err(|error| format!("the scenario `{text}` cannot be run: {error}"))?;
-        let begin = || {
-            hooks.note(Note::Begin, number as u64, "");
-            Log::new(Some(hooks), 0)
-        };
+        let (begin, log) = (
+            || hooks.note(Note::Begin, number as u64, ""),
+            || Log::new(Some(hooks), 0),
+        );
         let orders = match mode {
             Some(RUN) => {
                 print_panics();
+                begin();
                 Execution {
                     definition: &definition,
                     scenario: &scenario,
-                    log: &begin(),
+                    log: &log(),
                     pace: &Free,
                     checks_invariants: true,
                 }
                 .run();
                 continue;
             }
-            Some(PROBE) => vec![serial::first_order(&scenario), serial::last_order(&scenario)],
-            _ => serial::all_orders(&scenario),
+            Some(ORDER) => vec![order.clone()],
+            Some(PROBE) => vec![orders::first(&scenario), orders::last(&scenario)],
+            _ => [orders::all(&scenario), vec![orders::first(&scenario)]].concat(),
         };
-        orders
-            .into_iter()
-            .for_each(|order| _ = serial::run(&definition, &scenario, order, begin(), PATIENCE));
+        for order in &orders {
+            let serial = Serial {
+                definition: &definition,
+                scenario: &scenario,
+                order,
+                patience: PATIENCE,
+                keeps_threads: words.contains(&ALIVE),
+                hasty: &hasty,
+            };
+            serial.run(
+                (0..=usize::from(words.contains(&TWICE))).map(|_| log()).collect(),
+                begin,
+            );
+        }
     }
     if mode.is_some() {
         // The rest of the process would only add to the cost of each run.

@@ -3,8 +3,10 @@
 //! A call that blocks stays pending, and the others go on. It is recognised by a timeout. That is exact under deadheat, whose clock
 //! advances only while no thread can run. Threads that are still blocked at the end are left behind.
 
+mod restart;
+
 use crate::argument::Numbers;
-use crate::definition::Definition;
+use crate::definition::{Definition, Holdings};
 use crate::execution::{Execution, Pace, message};
 use crate::hooks::Counter;
 use crate::log::{Log, lock};
@@ -19,7 +21,13 @@ struct State {
     /// For each part, the calls that it may begin, and those that have ended.
     allowed: Vec<usize>,
     ended: Vec<usize>,
+    /// For each part, the address of its holdings.
+    holdings: Vec<usize>,
     is_over: bool,
+    /// The threads may not end yet.
+    keeps_threads: bool,
+    /// The run is given up, and a call that still returns goes no further.
+    is_abandoned: bool,
 }
 
 #[derive(Default)]
@@ -35,112 +43,148 @@ impl Gate {
     }
 
     fn wait(&self, patience: Duration, is_done: impl Fn(&State) -> bool) -> MutexGuard<'_, State> {
-        let waited = self
-            .changed
-            .wait_timeout_while(lock(&self.state), patience, |state| !is_done(state) && !state.is_over);
-        waited.unwrap_or_else(PoisonError::into_inner).0
+        let half = |state| {
+            let waited = self
+                .changed
+                .wait_timeout_while(state, patience / 2, |state| !is_done(state) && !state.is_over);
+            waited.unwrap_or_else(PoisonError::into_inner).0
+        };
+        // deadheat's clock jumps while a call spins. In the second half, that call sees that its own deadline has passed.
+        half(half(lock(&self.state)))
     }
 }
 
 impl Pace for Gate {
-    fn before(&self, part: usize, _: bool) {
+    fn before(&self, part: usize, _: bool, holdings: &Holdings) {
+        let mut state = lock(&self.state);
+        state.holdings[part] = holdings as *const Holdings as usize;
         drop(
             self.changed
-                .wait_while(lock(&self.state), |state| state.allowed[part] == state.ended[part]),
+                .wait_while(state, |state| state.allowed[part] == state.ended[part]),
         );
     }
 
     fn after(&self, part: usize, _: bool) {
-        self.change(|state| state.ended[part] += 1);
+        let mut state = lock(&self.state);
+        state.ended[part] += 1;
+        self.changed.notify_all();
+        drop(self.changed.wait_while(state, |state| state.is_abandoned));
+    }
+
+    fn before_exit(&self) {
+        drop(self.changed.wait_while(lock(&self.state), |state| state.keeps_threads));
     }
 }
 
-/// The first serial order: the part of each call, ascending.
-pub(crate) fn first_order(scenario: &Scenario) -> Vec<usize> {
-    scenario.calls().map(|(part, _)| part).collect()
+/// Serial runs of one order.
+pub(crate) struct Serial<'a> {
+    pub definition: &'a Arc<Definition>,
+    pub scenario: &'a Scenario,
+    pub order: &'a [usize],
+    /// A call counts as blocked after this time.
+    pub patience: Duration,
+    /// Whether each thread stays alive until all have made their calls.
+    pub keeps_threads: bool,
+    /// See [`HASTY`](crate::protocol::HASTY).
+    pub hasty: &'a [usize],
 }
 
-/// The last one, in which the threads run in reverse.
-pub(crate) fn last_order(scenario: &Scenario) -> Vec<usize> {
-    let mut order = first_order(scenario);
-    order[scenario.start_of(1)..scenario.start_of(scenario.suffix())].reverse();
-    order
-}
-
-/// Every order, and the first one again.
-pub(crate) fn all_orders(scenario: &Scenario) -> Vec<Vec<usize>> {
-    let (mut orders, mut order) = (Vec::new(), first_order(scenario));
-    loop {
-        orders.push(order.clone());
-        let threads = &mut order[scenario.start_of(1)..scenario.start_of(scenario.suffix())];
-        let Some(pivot) = threads.windows(2).rposition(|pair| pair[0] < pair[1]) else {
-            orders.push(first_order(scenario));
-            return orders;
+impl Serial<'_> {
+    /// Makes one run for each log, on one main thread, until a run does not end. `begin` is called before each. Returns the history of the
+    /// last, if its log is native.
+    pub fn run(&self, logs: Vec<Log>, begin: impl Fn()) -> History {
+        let parts = self.scenario.parts.len();
+        let gate = || Gate {
+            state: Mutex::new(State {
+                allowed: vec![0; parts],
+                ended: vec![0; parts],
+                holdings: vec![0; parts],
+                keeps_threads: self.keeps_threads,
+                ..State::default()
+            }),
+            changed: Condvar::new(),
         };
-        let larger = threads.iter().rposition(|part| *part > threads[pivot]).unwrap_or(pivot);
-        threads.swap(pivot, larger);
-        threads[pivot + 1..].reverse();
-    }
-}
-
-/// Makes one serial run. A call counts as blocked after `patience`. Returns the history if the log is native.
-pub(crate) fn run(
-    definition: &Arc<Definition>,
-    scenario: &Scenario,
-    mut order: Vec<usize>,
-    log: Log,
-    patience: Duration,
-) -> History {
-    let (gate, log, parts) = (Arc::new(Gate::default()), Arc::new(log), scenario.parts.len());
-    gate.change(|state| (state.allowed, state.ended) = (vec![0; parts], vec![0; parts]));
-    let own = (definition.clone(), scenario.clone(), log.clone(), gate.clone());
-    let main = std::thread::spawn(move || {
-        let (definition, scenario, log, gate) = &own;
-        let execution = Execution {
-            definition,
-            scenario,
-            log,
-            pace: &**gate,
-            checks_invariants: false,
-        };
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| execution.run())) {
-            // A constructor or a destructor has no call of its own.
-            log.note(Note::Panic, 0, message(&*panic));
+        let runs: Arc<[(Gate, Log)]> = logs.into_iter().map(|log| (gate(), log)).collect();
+        let own = (self.definition.clone(), self.scenario.clone(), runs.clone());
+        begin();
+        let main = std::thread::spawn(move || {
+            let (definition, scenario, runs) = &own;
+            for (gate, log) in runs.iter() {
+                let execution = Execution {
+                    definition,
+                    scenario,
+                    log,
+                    pace: gate,
+                    checks_invariants: false,
+                };
+                if let Err(panic) = catch_unwind(AssertUnwindSafe(|| execution.run())) {
+                    // A constructor or a destructor has no call of its own.
+                    log.note(Note::Panic, 0, message(&*panic));
+                }
+                gate.change(|state| state.is_over = true);
+            }
+        });
+        let mut history = History::default();
+        for (number, (gate, log)) in runs.iter().enumerate() {
+            if number > 0 {
+                begin();
+            }
+            let is_over = self.make_calls(gate, log);
+            history = log.close();
+            if !is_over {
+                restart::blocked_calls(self, gate, log);
+                return history;
+            }
         }
-        gate.change(|state| state.is_over = true);
-    });
-    let (mut made, mut has_blocked) = (Vec::new(), false);
-    loop {
-        let is_idle = |state: &State| state.allowed == state.ended;
-        let state = gate.wait(patience, is_idle);
-        has_blocked |= !is_idle(&state);
-        let has_ended = |part: usize| state.ended[part] == scenario.parts[part].len();
-        let may_begin = |part: &usize| {
-            let awaited = if *part == scenario.suffix() {
-                *part
-            } else {
-                (*part).min(1)
-            };
-            state.allowed[*part] == state.ended[*part] && (0..awaited).all(has_ended)
-        };
-        let Some(part) = order.iter().position(may_begin).map(|at| order.remove(at)) else {
-            break;
-        };
-        made.push(scenario.start_of(part) + state.allowed[part]);
-        drop(state);
-        gate.change(|state| state.allowed[part] += 1);
-    }
-    // Destructors and the ends of threads may take longer than a call.
-    let is_blocked = |state: &State| state.allowed != state.ended;
-    if gate.wait(patience * END_PATIENCE, is_blocked).is_over {
         _ = main.join();
+        history
     }
-    if !has_blocked {
-        apply_model(definition, scenario, &made, &log);
+
+    /// Returns whether the run has ended.
+    fn make_calls(&self, gate: &Gate, log: &Log) -> bool {
+        let (scenario, mut order) = (self.scenario, self.order.to_vec());
+        let (mut made, mut has_blocked, mut is_hasty) = (Vec::new(), false, false);
+        loop {
+            let is_idle = |state: &State| state.allowed == state.ended;
+            let mut state = gate.wait(if is_hasty { HASTE } else { self.patience }, is_idle);
+            has_blocked |= !is_idle(&state);
+            let has_ended = |part: usize| state.ended[part] == scenario.parts[part].len();
+            let may_begin = |part: &usize| {
+                let awaited = if *part == scenario.suffix() {
+                    *part
+                } else {
+                    (*part).min(1)
+                };
+                state.allowed[*part] == state.ended[*part] && (0..awaited).all(has_ended)
+            };
+            let next = order.iter().position(may_begin).map(|at| order.remove(at));
+            if (0..scenario.suffix()).all(has_ended) && std::mem::take(&mut state.keeps_threads) {
+                gate.changed.notify_all();
+            }
+            let Some(part) = next else {
+                if std::mem::take(&mut is_hasty) {
+                    continue;
+                }
+                break;
+            };
+            let number = scenario.start_of(part) + state.allowed[part];
+            made.push(number);
+            is_hasty = self.hasty.contains(&number);
+            drop(state);
+            gate.change(|state| state.allowed[part] += 1);
+        }
+        // Destructors and the ends of threads may take longer than a call.
+        let is_blocked = |state: &State| state.allowed != state.ended;
+        let is_over = gate.wait(self.patience * END_PATIENCE, is_blocked).is_over;
+        if !has_blocked && scenario.constructor == 0 {
+            apply_model(self.definition, scenario, &made, log);
+        }
+        is_over
     }
-    log.close()
 }
 
+/// The patience with a hasty call.
+const HASTE: Duration = Duration::from_micros(100);
 /// The end of a run may take this many times as long as a call.
 const END_PATIENCE: u32 = 50;
 

@@ -2,8 +2,10 @@
 //!
 //! Sizes are taken in ascending order, each with a share of the effort. Random candidates first get a *probe*: two serial runs, which cost
 //! a small part of a search and show the path that each call takes. Only candidates that would run new pairs of paths concurrently
-//! are searched. A scenario whose search shows new edges is grown into candidates of the next size.
+//! are searched. A scenario whose search shows new edges is grown into candidates of the next size. Operations that only observe the
+//! structure are chosen less often, and never run only beside each other.
 
+mod behaviour;
 mod candidates;
 mod pairs;
 mod search;
@@ -16,7 +18,7 @@ use candidates::Candidates;
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_model::cost::Cost;
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 
 /// The sizes, in steps before the suffix, each with its share of the effort.
 const SIZES: [(usize, u64); 6] = [(2, 15), (3, 45), (4, 25), (5, 7), (6, 5), (8, 3)];
@@ -26,6 +28,8 @@ const PROBE_BATCH: usize = 64;
 const SEARCHED_DIVISOR: usize = 8;
 /// A size is finished after this many probes in a row without a new pair.
 const QUIET_PROBES: u32 = 2;
+/// If the sizes leave effort, longer searches get at most 1/N of the whole.
+const AGAIN_DIVISOR: Cost = 8;
 
 /// A piece of work.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +38,8 @@ pub enum ScenarioItem {
     Probe(Vec<Scenario>),
     /// A search of each of these.
     Search(Vec<Scenario>),
+    /// A longer search of each of these, whose first was not exhaustive.
+    SearchAgain(Vec<Scenario>),
 }
 
 /// What the scenarios of a test may cost together.
@@ -62,6 +68,9 @@ pub struct ScenarioPlanner<'a> {
     covered: HashSet<u64>,
     searches: usize,
     probed: usize,
+    has_surveyed: bool,
+    /// The scenarios whose searches were not exhaustive, in order.
+    unfinished: VecDeque<Scenario>,
 }
 
 impl<'a> ScenarioPlanner<'a> {
@@ -79,6 +88,8 @@ impl<'a> ScenarioPlanner<'a> {
             covered: HashSet::new(),
             searches: 0,
             probed: 0,
+            has_surveyed: false,
+            unfinished: VecDeque::new(),
         };
         planner.begin_size(0);
         planner
@@ -87,17 +98,30 @@ impl<'a> ScenarioPlanner<'a> {
     /// What smaller sizes have left is shared among this one and the larger ones.
     fn begin_size(&mut self, index: usize) {
         let shares: u64 = SIZES.iter().skip(index).map(|(_, share)| share).sum();
-        let own = SIZES.get(index).map_or(0, |(_, share)| {
-            self.allowance.saturating_sub(self.spent) * share / shares
-        });
+        let left = self.allowance.saturating_sub(self.spent);
+        let own = SIZES
+            .get(index)
+            .map_or(left.min(self.allowance / AGAIN_DIVISOR), |(_, share)| {
+                left * share / shares
+            });
         (self.size, self.quiet_probes, self.due) = ((index, self.spent + own), 0, 0);
         self.waiting.clear();
     }
 
     /// The next item; none when the effort is spent or no size has new pairs. The results of the last one must have been applied.
     pub fn next_item(&mut self) -> Option<ScenarioItem> {
+        if !std::mem::replace(&mut self.has_surveyed, true) {
+            return Some(ScenarioItem::Probe(self.candidates.survey()));
+        }
         loop {
-            let (steps, _) = *SIZES.get(self.size.0)?;
+            let Some(&(steps, _)) = SIZES.get(self.size.0) else {
+                let count = if self.spent < self.size.1 {
+                    self.unfinished.len().min(2)
+                } else {
+                    0
+                };
+                return (count > 0).then(|| ScenarioItem::SearchAgain(self.unfinished.drain(..count).collect()));
+            };
             if self.spent < self.size.1 {
                 let batch = self.best(self.due.min(crate::BATCH as usize).min(self.searches + 1));
                 if !batch.is_empty() {
@@ -128,8 +152,8 @@ impl<'a> ScenarioPlanner<'a> {
             // The pairs of a scenario grow with the square of its calls, and its executions faster still.
             let gain = |at: &usize| {
                 let (scenario, pairs) = &self.waiting[*at];
-                let calls = scenario.threads().iter().flatten().count() as u32;
-                1024 * pairs.iter().map(|pair| pair.weight).sum::<u32>() / calls.pow(2)
+                let calls = scenario.threads().iter().flatten().count() as u64;
+                1024 * pairs.iter().map(|pair| u64::from(pair.weight)).sum::<u64>() / calls.pow(2)
             };
             let Some(best) = (0..self.waiting.len()).rev().max_by_key(gain) else {
                 break;
@@ -143,17 +167,21 @@ impl<'a> ScenarioPlanner<'a> {
 
     /// Takes in the probes of the candidates whose serial runs did not fail.
     pub fn probed(&mut self, probes: Vec<Probe>, cost: Cost) {
-        (self.spent, self.probed) = (self.spent + cost, self.probed + probes.len());
-        for probe in probes {
-            self.candidates.observe(&probe);
-            let pairs = pairs::of(&probe, self.test);
+        self.spent += cost;
+        probes.iter().for_each(|probe| self.candidates.observe(probe));
+        for probe in probes.into_iter().filter(|probe| probe.scenario.threads().len() > 1) {
+            let pairs = pairs::of(&probe, self.test, &self.candidates.behaviours);
             self.waiting.push((probe.scenario, pairs));
+            self.probed += 1;
         }
     }
 
     /// Takes in a search, and whether it showed an edge or a path that no earlier one did.
-    pub fn searched(&mut self, scenario: &Scenario, cost: Cost, has_news: bool) {
-        self.spent += cost;
+    pub fn searched(&mut self, scenario: &Scenario, searched: &Searched, has_news: bool) {
+        self.spent += searched.cost;
+        if !searched.is_exhaustive && self.size.0 < SIZES.len() {
+            self.unfinished.push_back(scenario.clone());
+        }
         if has_news {
             self.candidates.add_parent(scenario);
         }

@@ -73,11 +73,12 @@ fn observed(text: String) -> Hint {
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
+    let further = others.iter().filter_map(|other| other.scenario.as_ref());
     let exemption = finding
         .scenario
         .as_ref()
         .filter(|_| finding.accesses.is_empty())
-        .and_then(|scenario| scenario.hint());
+        .and_then(|scenario| scenario.hint(further));
     remedies(finding, others)
         .into_iter()
         .chain(exemption.map(untested))

@@ -32,6 +32,25 @@ pub struct Scenario {
     pub exemptions: Vec<Exemption>,
     /// The source of a test with only this scenario, if the generated test's source could be read.
     pub test: Option<String>,
+    /// A call that stays blocked, although it returns if it is started afresh.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restarted: Option<usize>,
+    /// The structure's state is right. A call has only failed, or observed a state that never was, while another was under way.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_not_atomic: bool,
+    /// Where the generated test is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
+}
+
+/// The place of a generated test's constructor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Source {
+    /// The file, as the compiler names it.
+    pub file: String,
+    /// The line, from 1.
+    pub line: u32,
 }
 
 /// One call of a scenario.
@@ -95,6 +114,11 @@ pub enum Exemption {
     IgnoreResults,
     /// Payloads may outlive the structure.
     MayLeak,
+    /// A call of the operation may stay blocked although a new one would return.
+    MayBlock {
+        /// Its name.
+        operation: String,
+    },
 }
 
 /// What the search of generated tests has covered.
@@ -111,6 +135,9 @@ pub struct Scenarios {
     pub max_calls: u32,
     /// Further candidates that had only serial runs, because they added fewer new pairs of calls.
     pub passed_over: u32,
+    /// The most guards and futures that one thread had at once.
+    #[serde(default)]
+    pub max_guards: u32,
 }
 
 impl Scenarios {
@@ -122,6 +149,7 @@ impl Scenarios {
             max_threads: self.max_threads.max(other.max_threads),
             max_calls: self.max_calls.max(other.max_calls),
             passed_over: self.passed_over + other.passed_over,
+            max_guards: self.max_guards.max(other.max_guards),
         }
     }
 
@@ -134,8 +162,12 @@ impl Scenarios {
             count(self.max_threads.into(), "thread"),
             count(self.max_calls.into(), "concurrent call"),
         );
+        let bounds = match self.max_guards {
+            0 => format!("{threads} and {calls}"),
+            guards => format!("{threads}, {calls} and {} per thread", count(guards.into(), "guard")),
+        };
         format!(
-            "{} of up to {threads} and {calls}, {} of them exhaustively",
+            "{} of up to {bounds}, {} of them exhaustively",
             count(self.tried.into(), "scenario"),
             self.exhaustive
         )

@@ -63,7 +63,7 @@ pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> Str
     out.extend(entries[0].story.iter().map(|trace| story::text(trace, &marked, options.verbose)));
     let mut end = String::new();
     if let Some(scenario) = &group.main().scenario {
-        let _ = scenario::write_test(&mut end, scenario);
+        let _ = scenario::write_test(&mut end, &group.main().id, scenario);
     }
     let _ = closing::write(&mut end, &entries, options);
     let legend = aliases.legend(&format!("{out}{end}"));

@@ -1,11 +1,12 @@
 //! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
 
-use deadheat_api::protocol::check::{Verdict, is_failure};
-use deadheat_api::protocol::description::Description;
+use deadheat_api::protocol::check::{Specification, Verdict, is_failure};
+use deadheat_api::protocol::description::{Description, Domain};
 use deadheat_api::protocol::history::{self, History};
+use deadheat_api::protocol::orders;
 use deadheat_confirm::{Executed, Run, Stage};
 use deadheat_report::Finding;
-use deadheat_report::scenario::{Call, Exemption, Outcome, Scenario, Violation, regression_test};
+use deadheat_report::scenario::{Call, Exemption, Outcome, Scenario, Source, Violation, regression_test};
 use std::collections::BTreeSet;
 
 /// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
@@ -52,7 +53,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     let passes = |change: &dyn Fn(&mut Description)| {
         let mut rules = test.clone();
         change(&mut rules);
-        matches!(executed.verdict(stage, &rules), Verdict::Allowed | Verdict::Leak)
+        matches!(executed.verdict(stage, &rules, &[]), Verdict::Allowed | Verdict::Leak)
     };
     let (mut failing, mut ignored, mut tried) = (Vec::new(), Vec::new(), BTreeSet::new());
     for ((_, call), entry) in executed.scenario.calls().zip(&executed.history.entries) {
@@ -72,6 +73,53 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     failing.extend(ignored);
     failing.dedup();
     failing
+}
+
+/// Whether a call only observes: it adds nothing, and a second one right after it has the same result.
+fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
+    let (scenario, test) = (&executed.scenario, &executed.test.description);
+    let Some((part, call)) = scenario.calls().nth(number) else {
+        return false;
+    };
+    let operation = &test.operations[call.operation];
+    if operation.consumes || operation.produces.is_some() || operation.arguments.contains(&Domain::Unique) {
+        return false;
+    }
+    let mut twice = scenario.clone();
+    twice.parts[part].insert(number - scenario.start_of(part), call.clone());
+    let is_same = |run: History| run.entries[number].outcome == run.entries[number + 1].outcome;
+    let mut both = [orders::first(&twice), orders::last(&twice)].into_iter();
+    both.all(|order| {
+        stage
+            .serial(&executed.test)
+            .run(&twice, &order, &[])
+            .is_some_and(is_same)
+    })
+}
+
+/// The operations whose results are only not atomic, if that is all that is wrong: while another call was under way, they observed a
+/// state that never was, or failed without an effect. The structure's state is then still right.
+pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
+    let (test, history) = (&executed.test.description, &executed.history);
+    let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
+    let operations = Vec::from_iter(executed.scenario.calls().map(|(_, call)| call.operation));
+    let is_harmless = |number: &usize| match &history.entries[*number].outcome {
+        history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
+            let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
+            is_failure(result) || alike.all(|call| only_observes(stage, executed, call))
+        }
+        _ => false,
+    };
+    let harmless = Vec::from_iter((0..history.entries.len()).filter(is_harmless));
+    let single = harmless.iter().find(|call| passes(&[**call])).map(|call| vec![*call]);
+    let excused = single.or_else(|| (harmless.len() > 1 && passes(&harmless)).then_some(harmless))?;
+    let calls = executed
+        .scenario
+        .calls()
+        .enumerate()
+        .filter(|(number, _)| excused.contains(number));
+    let names = BTreeSet::from_iter(calls.map(|(_, (_, call))| rule_name(test, call.operation).to_owned()));
+    Some(names.into_iter().collect())
 }
 
 /// The operations to which a violation is attributed, and the rules that would allow it.
@@ -126,7 +174,11 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     let mut pairs = Vec::from_iter(calls.clone().flat_map(|a| calls.clone().map(move |b| (a, b))));
     pairs.retain(|&(a, b)| is_before(history.entries[a].returned, history.entries[b].called));
     let (mut left, mut chosen) = (
-        Vec::from_iter(serial.iter().filter(|run| outcomes(run) == outcomes(history))),
+        Vec::from_iter(
+            serial
+                .iter()
+                .filter(|run| outcomes(run) == outcomes(history) && run.restarted.is_none()),
+        ),
         Vec::new(),
     );
     loop {
@@ -144,12 +196,27 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
 /// The scenario of a run that shows this finding.
 pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
     let (test, violation) = (&executed.test.description, violation(run));
+    // A call may also stay blocked because another has failed without a reason.
+    let only_not_atomic = violation.is_some_and(|own| own != Violation::Leak) && not_atomic(stage, executed).is_some();
+    let violation = violation.map(|own| {
+        if only_not_atomic {
+            Violation::NotLinearizable
+        } else {
+            own
+        }
+    });
     let serial = violation
-        .and_then(|_| stage.executor().serial_runs(&executed.test, &executed.scenario).ok()?)
+        .and_then(|_| stage.serial(&executed.test).all(&executed.scenario))
         .unwrap_or_default();
-    let (blamed, exemptions) = violation
+    let (blamed, mut exemptions) = violation
         .map(|violation| blame(stage, executed, violation))
         .unwrap_or_default();
+    let alike = serial.iter().filter(|run| outcomes(run) == outcomes(&executed.history));
+    let restarted = alike.filter_map(|run| run.restarted.as_ref()).next();
+    if let Some((_, call)) = restarted.and_then(|(call, _)| executed.scenario.calls().nth(*call)) {
+        let operation = rule_name(test, call.operation).into();
+        exemptions.push(Exemption::MayBlock { operation });
+    }
     let calls = executed.scenario.calls().zip(outcomes(&executed.history));
     let stacks = finding
         .accesses
@@ -176,8 +243,15 @@ pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> S
         threads: executed.scenario.threads().len(),
         violation,
         blamed,
+        restarted: restarted.map(|(call, _)| *call),
+        only_not_atomic,
+        source: Some(Source {
+            file: test.file.clone(),
+            line: test.lines.0,
+        }),
         allowed: serial
             .iter()
+            .filter(|run| run.restarted.is_none())
             .map(outcomes)
             .collect::<BTreeSet<_>>()
             .into_iter()

@@ -3,28 +3,15 @@
 //! The stage makes those runs when it first needs them. So a replay, a bundle and a rebuilt program are judged by their own code, and
 //! no expected result is stored.
 
-use super::{End, Executor, Run, RunError, Stage};
-use crate::outcome::Outcome;
+use super::{End, Run, Stage};
 use crate::run::records::Records;
-use deadheat_api::protocol::check::{Check, SerialRuns, Verdict};
+use deadheat_api::protocol::RUN;
+use deadheat_api::protocol::check::{Check, Verdict};
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::history::History;
 use deadheat_api::protocol::scenario::Scenario;
-use deadheat_api::protocol::{RUN, SERIAL};
-use deadheat_wire::extension::Ending;
-use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::EndKind;
 use deadheat_wire::scenario::{self, Values};
-use std::collections::HashMap;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, PoisonError};
-
-/// The scenarios whose serial runs are kept.
-const CAPACITY: usize = 256;
-
-/// The serial runs of scenarios, by their request; none if they crash.
-#[derive(Debug, Default)]
-pub(super) struct Specifications(Mutex<HashMap<Values, Option<SerialRuns>>>);
 
 /// One generated test of a program.
 #[derive(Clone, Debug)]
@@ -91,65 +78,16 @@ impl Executed {
         })
     }
 
-    /// The verdict on it, with the exemptions of `rules`.
-    pub fn verdict(&self, stage: &Stage, rules: &Description) -> Verdict {
+    /// The verdict on it, with the exemptions of `rules`. The `excused` calls may count as not made.
+    pub fn verdict(&self, stage: &Stage, rules: &Description, excused: &[usize]) -> Verdict {
         let check = Check {
             test: rules,
             scenario: &self.scenario,
             history: &self.history,
             is_real_time: self.is_real_time,
+            excused,
         };
-        check.verdict(&mut |scenario| stage.executor().serial_runs(&self.test, scenario).ok().flatten())
-    }
-}
-
-impl Executor<'_> {
-    /// A run under the default schedule with these values, which is not judged.
-    pub fn run_serially(self, values: Values) -> Result<Run, RunError> {
-        let plan = Plan {
-            values,
-            ..Plan::new(Mode::Schedule, Policy::Fifo)
-        };
-        let plan = self.given(&plan.with_ending(Ending::after(0)));
-        match self.after_start_up(&plan, super::Begin::Anywhere)? {
-            Some(run) => {
-                self.runs.fetch_add(1, Relaxed);
-                Ok(run)
-            }
-            None => self.start(Some(&plan)),
-        }
-    }
-
-    /// The serial runs of a scenario; none if they crash or are stopped.
-    pub fn serial_runs(self, test: &GeneratedTest, scenario: &Scenario) -> Result<Option<SerialRuns>, RunError> {
-        let known = || self.specifications.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (scenarios, request) = (
-            std::slice::from_ref(scenario),
-            test.request(SERIAL, std::slice::from_ref(scenario)),
-        );
-        if let Some(runs) = known().get(&request) {
-            return Ok(runs.clone());
-        }
-        let run = self.run_serially(request.clone())?;
-        // Workers may make them twice, so they do not count.
-        self.runs.fetch_sub(1, Relaxed);
-        let histories = run
-            .records
-            .generated
-            .executions(scenarios)
-            .into_iter()
-            .flatten()
-            .map(|(history, _)| history);
-        let runs = Some(SerialRuns::from_iter(histories)).filter(|runs| runs.len() as u64 == scenario.orders() + 1);
-        let runs = runs.filter(|_| matches!(run.end, End::Exit(_)) && run.records.lost == 0);
-        if !Outcome::of(&run).inconclusive() {
-            let mut known = known();
-            if known.len() == CAPACITY {
-                known.clear();
-            }
-            known.insert(request, runs.clone());
-        }
-        Ok(runs)
+        check.verdict(&mut stage.serial(&self.test))
     }
 }
 
@@ -174,14 +112,10 @@ impl Stage {
             return;
         }
         let serial_ends = || {
-            let runs = self
-                .executor()
-                .serial_runs(&executed.test, &executed.scenario)
-                .ok()
-                .flatten();
+            let runs = self.serial(&executed.test).all(&executed.scenario);
             runs.is_some_and(|runs| runs.iter().all(|run| run.leaked.is_some() || run.has_pending()))
         };
-        let verdict = match executed.verdict(self, &executed.test.description) {
+        let verdict = match executed.verdict(self, &executed.test.description, &[]) {
             // A destructor is stuck.
             Verdict::Allowed if is_stuck && !executed.history.has_pending() && serial_ends() => Verdict::Blocked,
             verdict => verdict,

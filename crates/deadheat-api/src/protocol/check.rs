@@ -2,15 +2,41 @@
 //!
 //! A history is linearizable if a serial run has the same results and blocked calls, and begins the calls in an order that keeps
 //! every "returned before the other began". Unlike in the paper, a serial run goes on beside a blocked call, and lets it finish when
-//! a later call wakes it. That makes rendezvous and fair queues part of the specification.
+//! a later call wakes it. That makes rendezvous and fair queues part of the specification. A serial run explains nothing if one of its
+//! blocked calls would return when started afresh. Only the serial runs that could explain the history are made.
 
-use super::description::{Description, Kind};
+use super::description::Description;
 use super::history::{History, Outcome};
-use super::scenario::Scenario;
+use super::orders::{self, Fitting};
+use super::scenario::{Call, Scenario};
 use std::sync::Arc;
 
-/// The serial runs of a scenario. The last one repeats the first.
+/// All serial runs of a scenario, by ascending order. The last one repeats the first.
 pub type SerialRuns = Arc<[History]>;
+
+/// Gives the serial runs of scenarios.
+pub trait Specification {
+    /// The run with this order and these [hasty](super::HASTY) calls. None if it crashes or does not end.
+    fn run(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History>;
+
+    /// The operations whose results depend on more than the order, as addresses and thread numbers do.
+    fn varying(&mut self, scenario: &Scenario) -> Vec<usize>;
+}
+
+/// A function that gives all runs of a scenario at once.
+impl<F: FnMut(&Scenario) -> Option<SerialRuns>> Specification for F {
+    fn run(&mut self, scenario: &Scenario, order: &[usize], _: &[usize]) -> Option<History> {
+        let runs = self(scenario).filter(|runs| runs.iter().all(|run| run.panic().is_none()))?;
+        runs.get(orders::all(scenario).iter().position(|own| own == order)?)
+            .cloned()
+    }
+
+    fn varying(&mut self, scenario: &Scenario) -> Vec<usize> {
+        let runs = self(scenario).unwrap_or_else(|| [].into());
+        let both = runs.first().zip(runs.last());
+        both.map_or_else(Vec::new, |(first, again)| differences(scenario, first, again))
+    }
+}
 
 /// Subsets of failed calls are tried for this many. With more, only none and all are.
 const MAX_SUBSET_CALLS: usize = 4;
@@ -42,51 +68,93 @@ pub struct Check<'a> {
     /// Whether a call must see what returned before it began in another thread. A stale read may not, unless the program orders the two.
     /// If not, a concurrent call may also fail because it has missed an effect.
     pub is_real_time: bool,
+    /// Further calls that may count as not made.
+    pub excused: &'a [usize],
 }
 
 impl Check<'_> {
-    /// Judges the history. `serial` gives the serial runs of the scenario, also with some calls omitted.
-    pub fn verdict(&self, serial: &mut dyn FnMut(&Scenario) -> Option<SerialRuns>) -> Verdict {
-        let failed = self.failed_calls();
-        let all = (1_u64 << failed.len().min(63)) - 1;
-        let subsets: Vec<u64> = if failed.len() > MAX_SUBSET_CALLS {
-            vec![0, all]
-        } else {
-            (0..=all).collect()
-        };
-        for subset in subsets {
-            let omitted = failed
-                .iter()
-                .take(63)
-                .enumerate()
-                .filter(|(bit, _)| subset >> bit & 1 == 1);
-            let scenario = self.without(omitted.map(|(_, call)| *call));
-            let Some(runs) = serial(&scenario).filter(|runs| runs.iter().all(|run| run.panic().is_none())) else {
-                return Verdict::Unknown;
-            };
-            let varying = varying_operations(&scenario, &runs);
-            if runs.iter().any(|run| self.is_explained_by(run, &scenario, &varying)) {
-                let leaks = |run: &History| run.leaked.is_some_and(|leaked| leaked > 0);
-                let is_leak = !self.test.may_leak && leaks(self.history) && !runs.iter().any(leaks);
-                return if is_leak { Verdict::Leak } else { Verdict::Allowed };
+    /// Judges the history. `serial` is also asked for the scenario with some calls omitted.
+    pub fn verdict(&self, serial: &mut dyn Specification) -> Verdict {
+        let mut is_unknown = false;
+        let mut explanation = self.explanation(serial, &[], &mut is_unknown);
+        if explanation.is_none() {
+            let varying = serial.varying(self.scenario);
+            explanation = (!varying.is_empty())
+                .then(|| self.explanation(serial, &varying, &mut is_unknown))
+                .flatten();
+        }
+        let leaks = |run: &History| run.leaked.is_some_and(|leaked| leaked > 0);
+        match explanation {
+            Some(scenario) if !self.test.may_leak && leaks(self.history) => {
+                let mut runs = orders::all(&scenario)
+                    .into_iter()
+                    .map(|order| serial.run(&scenario, &order, &[]));
+                if runs.all(|run| run.is_some_and(|run| !leaks(&run))) {
+                    Verdict::Leak
+                } else {
+                    Verdict::Allowed
+                }
             }
+            Some(_) => Verdict::Allowed,
+            None if is_unknown => Verdict::Unknown,
+            None if self.history.has_pending() => Verdict::Blocked,
+            None => Verdict::WrongResults,
         }
-        if self.history.has_pending() {
-            Verdict::Blocked
-        } else {
-            Verdict::WrongResults
-        }
+    }
+
+    /// The scenario, perhaps without failed calls, of which a serial run explains the history. `is_unknown` is set if a run fails.
+    fn explanation(
+        &self,
+        serial: &mut dyn Specification,
+        varying: &[usize],
+        is_unknown: &mut bool,
+    ) -> Option<Scenario> {
+        let failed = self.failed_calls();
+        let subsets =
+            match failed.len() {
+                count @ 0..=MAX_SUBSET_CALLS => Vec::from_iter((0..1_usize << count).map(|subset| {
+                    Vec::from_iter((0..count).filter(|bit| subset >> bit & 1 == 1).map(|bit| failed[bit]))
+                })),
+                _ => vec![Vec::new(), failed],
+            };
+        let scenarios = Vec::from_iter(subsets.iter().map(|omitted| self.without(omitted)));
+        // A call with a timeout may have succeeded because another came while it waited.
+        let has_succeeded = |call: &usize| {
+            let outcome = &self.history.entries[*call].outcome;
+            matches!(outcome, Outcome::Returned(result) if !is_failure(result)) && self.history.overlaps(*call)
+        };
+        let hasty = Vec::from_iter((0..self.history.entries.len()).filter(has_succeeded));
+        // Few orders keep real time, and one of them explains most histories.
+        let stages = [(true, &[][..]), (true, &hasty), (false, &[]), (false, &hasty)];
+        let stages = stages.into_iter().take(if self.is_real_time { 2 } else { 4 });
+        let mut attempts = stages.flat_map(|stage| scenarios.iter().map(move |scenario| (scenario, stage)));
+        let found = attempts.find(|&(scenario, (is_real_time, hasty))| {
+            let history = self.history;
+            Fitting {
+                scenario,
+                history,
+                is_real_time,
+            }
+            .any(&mut |order| {
+                let run = serial.run(scenario, order, hasty).filter(|run| run.panic().is_none());
+                *is_unknown |= run.is_none() && hasty.is_empty();
+                run.is_some_and(|run| self.is_explained_by(&run, scenario, varying))
+            })
+        });
+        found.map(|(scenario, _)| scenario.clone())
     }
 
     /// The calls with a result that lets them count as not made.
     fn failed_calls(&self) -> Vec<usize> {
         let entries = self.scenario.calls().zip(&self.history.entries).enumerate();
-        let failed = entries.filter(|(_, ((part, call), entry))| {
+        let failed = entries.filter(|(number, ((part, call), entry))| {
             let Outcome::Returned(result) = &entry.outcome else {
                 return false;
             };
             let may_be_stale = !self.is_real_time && (1..self.scenario.suffix()).contains(part);
             may_be_stale && is_failure(result)
+                || self.excused.contains(number)
+                || result.parse::<u64>().is_ok() && self.overlaps_replacement(*number)
                 || self.test.operations[call.operation]
                     .failures
                     .iter()
@@ -95,18 +163,23 @@ impl Check<'_> {
         failed.map(|(number, _)| number).collect()
     }
 
+    /// Whether a handle was replaced during this call. That takes two steps, and a count of the handles can see both the new and the old.
+    fn overlaps_replacement(&self, number: usize) -> bool {
+        let replaces = |call: &Call| {
+            self.test.operations[call.operation]
+                .produces
+                .is_some_and(|kind| !self.test.is_guard(kind))
+        };
+        let mut calls = self.scenario.calls().zip(&self.history.entries);
+        calls.any(|((_, call), entry)| replaces(call) && entry.overlaps(&self.history.entries[number]))
+    }
+
     /// The scenario without these calls, and without the calls on the guards that they would make.
-    fn without(&self, omitted: impl Iterator<Item = usize>) -> Scenario {
-        let (mut scenario, omitted, mut is_omitted) = (self.scenario.clone(), Vec::from_iter(omitted), false);
-        let mut guard = None;
+    fn without(&self, omitted: &[usize]) -> Scenario {
+        let (mut scenario, guards) = (self.scenario.clone(), self.scenario.guards(self.test));
         for (number, call) in scenario.parts.iter_mut().flatten().enumerate() {
-            let operation = &self.test.operations[call.operation];
-            let is_on_guard = is_omitted && guard == Some(operation.receiver);
-            is_omitted = is_on_guard || omitted.contains(&number);
-            if !is_on_guard {
-                guard = operation.produces.filter(|kind| self.test.kinds[*kind] == Kind::Guard);
-            }
-            call.is_omitted = is_omitted;
+            call.is_omitted =
+                omitted.contains(&number) || guards[number].own.is_some_and(|maker| omitted.contains(&maker));
         }
         scenario
     }
@@ -134,27 +207,26 @@ impl Check<'_> {
                 })
             })
         };
-        has_same_results && (!self.is_real_time || keeps_order())
+        let stuck = serial
+            .restarted
+            .as_ref()
+            .and_then(|(call, _)| scenario.calls().nth(*call));
+        let is_sound = stuck.map_or(true, |(_, call)| self.test.operations[call.operation].may_block);
+        is_sound && has_same_results && (!self.is_real_time || keeps_order())
     }
 }
 
 /// Whether a result usually means "not now".
 pub fn is_failure(result: &str) -> bool {
+    let result = result.strip_prefix("Ok(").unwrap_or(result);
     ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "nullptr"]
         .iter()
         .any(|start| result.starts_with(start))
 }
 
-/// The operations whose results differ between two serial runs of the same order, as addresses and hash orders do.
-pub fn varying_operations(scenario: &Scenario, runs: &[History]) -> Vec<usize> {
-    let pairs = runs
-        .first()
-        .zip(runs.last())
-        .into_iter()
-        .flat_map(|(first, again)| first.entries.iter().zip(&again.entries));
-    let varying = scenario
-        .calls()
-        .zip(pairs)
-        .filter(|(_, (first, again))| first.outcome != again.outcome);
-    varying.map(|((_, call), _)| call.operation).collect()
+/// The operations whose results differ between two runs.
+pub fn differences(scenario: &Scenario, one: &History, other: &History) -> Vec<usize> {
+    let calls = scenario.calls().zip(one.entries.iter().zip(&other.entries));
+    let differing = calls.filter(|(_, (one, other))| one.outcome != other.outcome);
+    differing.map(|((_, call), _)| call.operation).collect()
 }

@@ -4,6 +4,9 @@ use std::fmt;
 
 /// The first line of a description.
 const HEADER: &str = "deadheat-api\t1";
+/// What this copy of the crate can do. Users commit their copies, so deadheat also serves those that state no revision. From 2 on, a
+/// thread can make calls while it has guards, and a test makes [single serial runs](super::ORDER).
+pub const REVISION: u32 = 2;
 
 /// The numbers from which an argument is made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +28,7 @@ pub enum Kind {
     Cloneable,
     /// A handle that is made for each thread from the object of this earlier kind.
     Derived(usize),
-    /// A guard or a pending future. While a thread has one, it uses nothing else.
+    /// A guard or a pending future. A call acts on the newest one of its kind that the thread has.
     Guard,
 }
 
@@ -46,11 +49,17 @@ pub struct Operation {
     pub is_ignored: bool,
     /// A call whose result begins with one of these may count as not made.
     pub failures: Vec<String>,
+    /// A call may stay blocked although it would return if it were started afresh.
+    pub may_block: bool,
 }
 
 /// A generated test, without its code.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Description {
+    /// See [`REVISION`].
+    pub revision: u32,
+    /// The names of the constructors after the first.
+    pub constructors: Vec<String>,
     /// The source file that defines it, as the compiler names it.
     pub file: String,
     /// The lines of its constructor and of its `run`.
@@ -69,6 +78,11 @@ impl Description {
     /// The number of the operation with this name.
     pub fn find(&self, name: &str) -> Option<usize> {
         self.operations.iter().position(|operation| operation.name == name)
+    }
+
+    /// Whether the objects of this kind are guards or futures.
+    pub fn is_guard(&self, kind: usize) -> bool {
+        self.kinds[kind] == Kind::Guard
     }
 
     /// Reads the text. None if it is damaged, or of another version.
@@ -90,6 +104,8 @@ impl Description {
             ["source", first, last, file] => {
                 (self.lines, self.file) = ((first.parse().ok()?, last.parse().ok()?), file.into())
             }
+            ["revision", number] => self.revision = number.parse().ok().filter(|number| *number <= REVISION)?,
+            ["constructor", name] => self.constructors.push(name.into()),
             ["kind", "shared"] => self.kinds.push(Kind::Shared),
             ["kind", "unique"] => self.kinds.push(Kind::Unique),
             ["kind", "cloneable"] => self.kinds.push(Kind::Cloneable),
@@ -109,9 +125,11 @@ impl Description {
                     .collect::<Option<_>>()?,
                 is_ignored: false,
                 failures: Vec::new(),
+                may_block: false,
             }),
             ["ignored"] => self.operations.last_mut()?.is_ignored = true,
             ["failure", result] => self.operations.last_mut()?.failures.push(result.into()),
+            ["may-block"] => self.operations.last_mut()?.may_block = true,
             ["may-leak"] => self.may_leak = true,
             ["scenario", text] => self.scenarios.push(text.into()),
             _ => return None,
@@ -139,6 +157,10 @@ impl fmt::Display for Description {
             self.lines.1,
             one_line(&self.file)
         )?;
+        writeln!(f, "revision\t{}", self.revision)?;
+        self.constructors
+            .iter()
+            .try_for_each(|name| writeln!(f, "constructor\t{name}"))?;
         for kind in &self.kinds {
             match kind {
                 Kind::Shared => writeln!(f, "kind\tshared"),
@@ -172,6 +194,9 @@ impl fmt::Display for Operation {
             }?;
         }
         writeln!(f, "{}", if self.is_ignored { "\nignored" } else { "" })?;
+        if self.may_block {
+            writeln!(f, "may-block")?;
+        }
         self.failures
             .iter()
             .try_for_each(|result| writeln!(f, "failure\t{}", one_line(result)))

@@ -3,24 +3,33 @@
 //! Scenarios grow and shrink by *steps*: a call, with the calls on its guard if it makes one.
 
 use super::description::{Description, Domain, Kind};
+use super::guards;
 use super::scenario::{Call, Scenario};
 
 /// The most calls on a guard before its release.
 const GUARD_CALLS: usize = 2;
 /// The random steps that are tried for one place.
 const ATTEMPTS: usize = 16;
+/// One of this many steps may be placed where its thread has a guard.
+const NESTED: usize = 2;
 
 /// A source of scenarios for one test.
 #[derive(Clone, Debug)]
 pub struct Generator<'a> {
     test: &'a Description,
     state: u64,
+    /// How often each operation is chosen, relative to the others.
+    pub weights: Vec<usize>,
 }
 
 impl<'a> Generator<'a> {
     /// The same seed gives the same scenarios.
     pub fn new(test: &'a Description, seed: u64) -> Generator<'a> {
-        Generator { test, state: seed }
+        Generator {
+            test,
+            state: seed,
+            weights: vec![1; test.operations.len()],
+        }
     }
 
     /// A random number below `bound`, by SplitMix64.
@@ -34,6 +43,9 @@ impl<'a> Generator<'a> {
     /// A scenario with this many steps in each part. None if none was found, as with more threads than handles.
     pub fn scenario(&mut self, steps: &[usize]) -> Option<Scenario> {
         let mut scenario = Scenario::empty(steps.len() - 2);
+        if !self.test.constructors.is_empty() {
+            scenario.constructor = self.below(self.test.constructors.len() + 1);
+        }
         for round in 0..steps.iter().copied().max()? {
             // The threads choose first, so that the prefix cannot drop what they need.
             for part in (1..steps.len()).chain([0]).filter(|part| round < steps[*part]) {
@@ -50,6 +62,10 @@ impl<'a> Generator<'a> {
             let operation = self.choose(|receiver, _| test.kinds[receiver] != Kind::Guard)?;
             let (step, at) = (self.step(operation), self.below(scenario.parts[part].len() + 1));
             let mut grown = scenario.clone();
+            let is_inside = guards::of(&scenario.parts[part][..at], test).is_none();
+            if is_inside && (test.revision < 2 || self.below(NESTED) > 0) {
+                return None;
+            }
             grown.parts[part].splice(at..at, step);
             grown.is_valid(test).then_some(grown)
         })
@@ -80,7 +96,12 @@ impl<'a> Generator<'a> {
     fn choose(&mut self, fits: impl Fn(usize, bool) -> bool) -> Option<usize> {
         let all = self.test.operations.iter().enumerate();
         let fitting = Vec::from_iter(all.filter(|(_, operation)| fits(operation.receiver, operation.consumes)));
-        Some(fitting.get(self.below(fitting.len()))?.0)
+        let mut left = self.below(fitting.iter().map(|(number, _)| self.weights[*number]).sum());
+        fitting.into_iter().map(|(number, _)| number).find(|number| {
+            let is_chosen = left < self.weights[*number];
+            left = left.saturating_sub(self.weights[*number]);
+            is_chosen
+        })
     }
 
     fn call(&mut self, operation: usize) -> Call {
@@ -101,27 +122,26 @@ impl<'a> Generator<'a> {
     }
 }
 
-/// The steps of a part.
-pub fn steps<'c>(calls: &'c [Call], test: &Description) -> Vec<&'c [Call]> {
-    calls
-        .chunk_by(|_, next| test.kinds[test.operations[next.operation].receiver] == Kind::Guard)
-        .collect()
+/// The number of steps in a part.
+pub fn steps(calls: &[Call], test: &Description) -> usize {
+    let receivers = calls.iter().map(|call| test.operations[call.operation].receiver);
+    receivers.filter(|kind| !test.is_guard(*kind)).count()
 }
 
-/// The valid scenarios with a thread, a step or a call less. Those that remove most come first.
+/// The valid scenarios with a thread, a step or a call less, or with the first constructor. Those that remove most come first.
 pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
-    let mut all = Vec::new();
+    let mut all = Vec::from_iter((scenario.constructor > 0).then(|| Scenario {
+        constructor: 0,
+        ..scenario.clone()
+    }));
     for (part, calls) in scenario.parts.iter().enumerate().rev() {
-        let step_ranges = steps(calls, test).into_iter().scan(0, |start, step| {
-            *start += step.len();
-            Some(*start - step.len()..*start)
-        });
-        for range in std::iter::once(0..calls.len())
-            .chain(step_ranges)
-            .chain((0..calls.len()).map(|at| at..at + 1))
-        {
+        let guards = guards::of(calls, test).unwrap_or_default();
+        for removed in std::iter::once(None).chain((0..calls.len()).map(Some)) {
+            let stays = |at: &usize| {
+                removed.is_some_and(|own| own != *at && guards.get(*at).and_then(|guards| guards.own) != removed)
+            };
             let mut less = scenario.clone();
-            less.parts[part].drain(range);
+            less.parts[part] = (0..calls.len()).filter(stays).map(|at| calls[at].clone()).collect();
             if less.parts[part].is_empty() && (1..less.suffix()).contains(&part) {
                 less.parts.remove(part);
             }

@@ -19,6 +19,8 @@ pub enum Note {
     Expected,
     /// The structure is dropped, and this many payloads are left.
     End,
+    /// The call stays blocked, but the same call returns the text if it is started afresh.
+    Restarted,
 }
 
 impl Note {
@@ -31,6 +33,7 @@ impl Note {
             Note::Panic,
             Note::Expected,
             Note::End,
+            Note::Restarted,
         ]
         .get(usize::from(number))
         .copied()
@@ -62,6 +65,14 @@ pub struct Entry {
     pub returned: Option<u64>,
 }
 
+impl Entry {
+    /// Whether both calls were under way at some time.
+    pub fn overlaps(&self, other: &Entry) -> bool {
+        let begins_before_end = |a: &Entry, b: &Entry| a.called.is_some_and(|a| b.returned.map_or(true, |b| a < b));
+        begins_before_end(self, other) && begins_before_end(other, self)
+    }
+}
+
 /// One execution of a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
@@ -69,6 +80,8 @@ pub struct History {
     pub entries: Vec<Entry>,
     /// The payloads that were never dropped; none if the execution did not reach its end.
     pub leaked: Option<u64>,
+    /// See [`Note::Restarted`]. Only serial runs try this.
+    pub restarted: Option<(usize, String)>,
 }
 
 impl History {
@@ -76,7 +89,7 @@ impl History {
     pub fn new(calls: usize) -> History {
         History {
             entries: vec![Entry::default(); calls],
-            leaked: None,
+            ..History::default()
         }
     }
 
@@ -84,6 +97,7 @@ impl History {
     pub fn add(&mut self, note: Note, number: u64, text: &str, time: u64) {
         match (note, self.entries.get_mut(number as usize)) {
             (Note::End, _) => self.leaked = Some(number),
+            (Note::Restarted, Some(_)) => self.restarted = Some((number as usize, text.into())),
             (Note::Begin, _) | (_, None) => {}
             (Note::Call, Some(entry)) => (entry.outcome, entry.called) = (Outcome::Pending, Some(time)),
             (Note::Return, Some(entry)) => {
@@ -92,6 +106,12 @@ impl History {
             (Note::Panic, Some(entry)) => entry.outcome = Outcome::Panicked(text.into()),
             (Note::Expected, Some(entry)) => entry.outcome = Outcome::Returned(text.into()),
         }
+    }
+
+    /// Whether another call was under way during this one.
+    pub fn overlaps(&self, call: usize) -> bool {
+        let mut others = self.entries.iter().enumerate().filter(|(other, _)| *other != call);
+        others.any(|(_, other)| other.overlaps(&self.entries[call]))
     }
 
     /// Whether a call did not return.

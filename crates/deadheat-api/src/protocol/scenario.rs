@@ -1,8 +1,10 @@
 //! A scenario and its text: `[push(1)] push(2), pop() | pop() [len()]`.
 //!
-//! The calls in the first brackets run before the threads, which `|` separates, and those in the last run after them.
+//! The calls in the first brackets run before the threads, which `|` separates, and those in the last run after them. The name
+//! of a further constructor and a colon may come first.
 
 use super::description::{Description, Domain, Kind};
+use super::guards::{self, Guards};
 
 /// One call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,6 +22,8 @@ pub struct Call {
 pub struct Scenario {
     /// At least two.
     pub parts: Vec<Vec<Call>>,
+    /// The number of its constructor; 0 is the test's first.
+    pub constructor: usize,
 }
 
 impl Call {
@@ -62,12 +66,17 @@ impl Scenario {
     pub fn empty(threads: usize) -> Scenario {
         Scenario {
             parts: vec![Vec::new(); threads + 2],
+            constructor: 0,
         }
     }
 
     /// Reads the text, or says what is wrong with it.
     pub fn parse(text: &str, test: &Description) -> Result<Scenario, String> {
         let text = text.trim();
+        let mut names = test.constructors.iter().zip(1..);
+        let named =
+            names.find_map(|(name, number)| Some((text.strip_prefix(name)?.strip_prefix(": ")?.trim(), number)));
+        let (text, constructor) = named.unwrap_or((text, 0));
         let (prefix, rest) = text
             .strip_prefix('[')
             .and_then(|rest| rest.split_once(']'))
@@ -85,6 +94,7 @@ impl Scenario {
         let parts = [prefix].into_iter().chain(threads.split('|')).chain([suffix]);
         Ok(Scenario {
             parts: parts.map(calls).collect::<Result<_, String>>()?,
+            constructor,
         })
     }
 
@@ -99,13 +109,38 @@ impl Scenario {
             }
         };
         let threads = self.threads().iter().map(list).collect::<Vec<_>>().join(" | ");
-        format!(
+        let calls = format!(
             "{} {threads} {}",
             serial(&self.parts[0]),
             serial(&self.parts[self.suffix()])
-        )
-        .trim()
-        .into()
+        );
+        match self.constructor_name(test) {
+            Some(name) => format!("{name}: {}", calls.trim()),
+            None => calls.trim().into(),
+        }
+    }
+
+    /// The name of its constructor, unless that is the first.
+    pub fn constructor_name<'t>(&self, test: &'t Description) -> Option<&'t str> {
+        Some(test.constructors.get(self.constructor.checked_sub(1)?)?)
+    }
+
+    /// The guards at each call, by the numbers of the calls in the whole scenario. A part that is not valid has none.
+    pub fn guards(&self, test: &Description) -> Vec<Guards> {
+        let of_part = |(part, calls): (usize, &Vec<Call>)| {
+            let start = self.start_of(part);
+            let all = guards::of(calls, test).unwrap_or_else(|| vec![Guards::default(); calls.len()]);
+            all.into_iter().map(move |Guards { own, others }| Guards {
+                own: own.map(|at| start + at),
+                others: others.into_iter().map(|at| start + at).collect(),
+            })
+        };
+        self.parts.iter().enumerate().flat_map(of_part).collect()
+    }
+
+    /// Whether a thread makes a call while it has a guard that the call does not act on.
+    pub fn is_nested(&self, test: &Description) -> bool {
+        self.guards(test).iter().any(|guards| !guards.others.is_empty())
     }
 
     /// The calls of each thread.
@@ -146,7 +181,7 @@ impl Scenario {
         first.is_some_and(|operation| operation.receiver == kind)
     }
 
-    /// Whether every call has its receiver, and every guard is released before its thread does anything else.
+    /// Whether every call has its receiver, and every guard is released.
     pub fn is_valid(&self, test: &Description) -> bool {
         let mut main: Vec<bool> = test
             .kinds
@@ -188,15 +223,18 @@ impl Scenario {
     }
 
     fn runs_with(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
-        let guard = |has: &[bool]| (0..has.len()).rfind(|kind| has[*kind] && test.kinds[*kind] == Kind::Guard);
-        for operation in self.parts[part].iter().map(|call| &test.operations[call.operation]) {
-            if !has[operation.receiver] || guard(has).is_some_and(|guard| guard != operation.receiver) {
+        let operations = self.parts[part].iter().map(|call| &test.operations[call.operation]);
+        for operation in operations.filter(|operation| !test.is_guard(operation.receiver)) {
+            if !has[operation.receiver] {
                 return false;
             }
             has[operation.receiver] = !operation.consumes;
-            operation.produces.into_iter().for_each(|kind| has[kind] = true);
+            operation
+                .produces
+                .into_iter()
+                .for_each(|kind| has[kind] = !test.is_guard(kind));
         }
-        guard(has).is_none()
+        guards::are_valid(&self.parts[part], test)
     }
 
     /// The same scenario with its threads sorted and its unique arguments numbered in order, so that equal scenarios compare equal.

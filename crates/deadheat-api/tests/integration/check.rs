@@ -126,12 +126,13 @@ fn the_checker_agrees_with_brute_force() {
             let history = random_history(&scenario, &runs, &mut random);
             let expected = is_linearizable(&calls, &history, &Vec::from_iter(0..calls.len()), &VecDeque::new());
             let check = Check {
+                excused: &[],
                 test: &test,
                 scenario: &scenario,
                 history: &history,
                 is_real_time: true,
             };
-            let verdict = check.verdict(&mut |scenario| Some(serial_runs(scenario)));
+            let verdict = check.verdict(&mut |scenario: &Scenario| Some(serial_runs(scenario)));
             assert_eq!(
                 verdict == Verdict::Allowed,
                 expected,

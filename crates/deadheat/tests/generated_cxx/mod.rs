@@ -6,7 +6,7 @@ use std::process::Command;
 const STRICT: [&str; 5] = ["-std=c++17", "-Wall", "-Wextra", "-Wpedantic", "-Werror"];
 
 /// Each test of the suite `Faulty`, and parts of its report.
-const FAULTS: [(&str, &[&str]); 6] = [
+const FAULTS: [(&str, &[&str]); 9] = [
     (
         "WrongResult",
         &[
@@ -23,6 +23,16 @@ const FAULTS: [(&str, &[&str]); 6] = [
     ("DoubleDestruction", &["a payload is destroyed twice"]),
     ("WrongModel", &["harmful linearizability violation"]),
     ("BrokenInvariant", &["the invariant `small` does not hold"]),
+    ("WakesOneWaiter", &["should have woken", "`.may_block(\"take\")`"]),
+    ("TwoPermits", &["harmful lost wakeup", "acquire(), does not return"]),
+    (
+        "TwoCauses",
+        &[
+            "made by unlimited",
+            "2 real",
+            "need not be atomic, add `.ignore_result(\"is_busy\")`",
+        ],
+    ),
 ];
 
 /// They share one program, because compiling takes longer than the searches.
@@ -33,13 +43,20 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
     place.build_with("c++", "structures.cpp", include_str!("inputs/structures.cpp"), &flags);
     let test = |filter: &str, effort: &str| {
         let store = format!("store-{filter}");
-        let options = ["--filter", filter, "--effort", effort, "--store", &store];
-        place.run(&[&["test", "./structures"], &options[..]].concat())
+        let options = [
+            "--filter", filter, "--effort", effort, "--store", &store, "--budget", "10m",
+        ];
+        let end = if filter == "TwoCauses" {
+            &[][..]
+        } else {
+            &["--fail-fast"]
+        };
+        place.run(&[&["test", "./structures"], &options[..], end].concat())
     };
 
     let (status, report) = test("Correct", "quick");
-    assert!(status == 0 && report.contains("5 tests:"), "{report}");
-    assert!(report.contains("7 scenarios of up to 3 threads"), "{report}");
+    assert!(status == 0 && report.contains("6 tests:"), "{report}");
+    assert!(report.contains("scenarios of up to 4 threads"), "{report}");
 
     for (name, parts) in FAULTS {
         let (status, report) = test(name, "normal");

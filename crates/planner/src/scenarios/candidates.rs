@@ -1,30 +1,26 @@
 //! Random scenarios of a given size, and the suffix that observes a scenario's final state.
 
+use super::behaviour::Behaviours;
 use super::pairs::Probe;
 use deadheat_api::protocol::description::{Description, Domain, Kind};
 use deadheat_api::protocol::generate::{Generator, steps};
-use deadheat_api::protocol::history::Outcome;
 use deadheat_api::protocol::scenario::Scenario;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
-const MAX_THREADS: usize = 3;
+const MAX_THREADS: usize = 4;
 const MAX_STEPS_PER_THREAD: usize = 4;
-/// Each serial order is a run of the specification.
-const MAX_ORDERS: u64 = 210;
+/// The most serial orders, for a test that makes them all for each scenario, and for one that makes those that are needed.
+const MAX_ORDERS: [u64; 2] = [210, 30_000];
+/// An operation that changes the structure is chosen this many times as often as one that observes it.
+const EFFECT_WEIGHT: usize = 6;
+/// The prefixes after which each operation is tried twice, to see whether it has an effect.
+const SURVEY_PREFIXES: usize = 4;
 /// The random scenarios that are tried for each new one.
 const ATTEMPTS: usize = 8;
 /// One of this many candidates with a prefix repeats its first step, to get near the end of a block or a capacity.
 const FILLED: usize = 4;
 const FILL_COUNTS: [usize; 10] = [2, 3, 4, 7, 8, 15, 16, 30, 31, 32];
 const SUFFIX_STEPS: usize = 3;
-
-/// What probes have shown of an operation.
-#[derive(Clone, Debug, Default)]
-struct Behaviour {
-    /// Up to two different results.
-    results: BTreeSet<String>,
-    blocks: bool,
-}
 
 #[derive(Debug)]
 pub(super) struct Candidates<'a> {
@@ -33,7 +29,7 @@ pub(super) struct Candidates<'a> {
     seen: HashSet<Scenario>,
     /// The scenarios that are worth growing, without their suffixes.
     parents: Vec<Scenario>,
-    behaviours: Vec<Behaviour>,
+    pub behaviours: Behaviours,
 }
 
 impl<'a> Candidates<'a> {
@@ -43,8 +39,40 @@ impl<'a> Candidates<'a> {
             generator: Generator::new(test, seed),
             seen: HashSet::new(),
             parents: Vec::new(),
-            behaviours: vec![Behaviour::default(); test.operations.len()],
+            behaviours: Behaviours::new(test),
         }
+    }
+
+    /// Scenarios of one thread that show which operations have an effect.
+    pub fn survey(&mut self) -> Vec<Scenario> {
+        let test = self.test;
+        let steps = (0..test.operations.len()).filter(|operation| !test.is_guard(test.operations[*operation].receiver));
+        let (mut changing, unknown): (Vec<usize>, Vec<usize>) =
+            steps.partition(|operation| self.behaviours.has_effect(*operation));
+        // Those that take a value probably add it.
+        changing.sort_by_key(|operation| test.operations[*operation].arguments.is_empty());
+        let (mut all, prefixes) = (
+            Vec::new(),
+            changing.iter().take(SURVEY_PREFIXES).map(Some).chain([None]),
+        );
+        for (prefix, operation) in prefixes.flat_map(|prefix| unknown.iter().map(move |operation| (prefix, *operation)))
+        {
+            let mut scenario = Scenario::empty(1);
+            scenario.parts[0].extend(prefix.into_iter().flat_map(|prefix| self.generator.step(*prefix)));
+            scenario.parts[1] = vec![self.generator.step(operation); 2].concat();
+            for call in scenario.parts.iter_mut().flatten() {
+                let first = |domain: &Domain| {
+                    if let Domain::Range(first, _) = domain {
+                        *first
+                    } else {
+                        0
+                    }
+                };
+                call.arguments = test.operations[call.operation].arguments.iter().map(first).collect();
+            }
+            all.extend(scenario.is_valid(test).then(|| scenario.normalised(test)));
+        }
+        all
     }
 
     /// At most `count` scenarios with this many steps that were not given before.
@@ -59,8 +87,8 @@ impl<'a> Candidates<'a> {
                 let is_short = scenario
                     .threads()
                     .iter()
-                    .all(|calls| steps(calls, self.test).len() <= MAX_STEPS_PER_THREAD);
-                is_short && scenario.orders() <= MAX_ORDERS
+                    .all(|calls| steps(calls, self.test) <= MAX_STEPS_PER_THREAD);
+                is_short && scenario.orders() <= MAX_ORDERS[usize::from(self.test.revision >= 2)]
             };
             fresh.extend(scenario.filter(|scenario| is_small(scenario) && self.seen.insert(scenario.clone())));
             if fresh.len() == count {
@@ -71,11 +99,11 @@ impl<'a> Candidates<'a> {
     }
 
     fn random(&mut self, size: usize) -> Option<Scenario> {
-        let threads = if size >= MAX_THREADS && self.generator.below(3) == 0 {
-            MAX_THREADS
-        } else {
-            2
-        };
+        // Each further thread has a chance of one in three.
+        let threads = 2
+            + (2..size.min(MAX_THREADS))
+                .take_while(|_| self.generator.below(3) == 0)
+                .count();
         let mut parts = [vec![0], vec![1; threads], vec![0]].concat();
         (threads..size).for_each(|_| parts[self.generator.below(threads + 1)] += 1);
         self.generator.scenario(&parts)
@@ -84,15 +112,30 @@ impl<'a> Candidates<'a> {
     /// A parent with further steps, which may be in a further thread.
     fn child(&mut self, size: usize) -> Option<Scenario> {
         let mut scenario = self.parents.get(self.generator.below(self.parents.len()))?.clone();
-        let own: usize = scenario.parts.iter().map(|calls| steps(calls, self.test).len()).sum();
+        let own: usize = scenario.parts.iter().map(|calls| steps(calls, self.test)).sum();
         for _ in 0..size.checked_sub(own).filter(|missing| *missing > 0)? {
-            let part = self.generator.below(MAX_THREADS + 1);
+            let part = self.generator.below(scenario.suffix().min(MAX_THREADS) + 1);
+            if let Some(longer) = self.with_further_waiter(&scenario) {
+                scenario = longer;
+                continue;
+            }
             if part == scenario.suffix() {
                 scenario.parts.push(Vec::new());
             }
             scenario = self.generator.grown(&scenario, part)?;
         }
         Some(scenario)
+    }
+
+    /// Sometimes, the scenario with a copy of a thread whose only step may block.
+    fn with_further_waiter(&mut self, scenario: &Scenario) -> Option<Scenario> {
+        let threads = scenario.threads();
+        let calls = &threads[self.generator.below(threads.len())];
+        let waits = steps(calls, self.test) == 1 && calls.iter().any(|call| self.behaviours.blocks(call.operation));
+        let mut longer =
+            (waits && threads.len() < MAX_THREADS && self.generator.below(2) == 0).then(|| scenario.clone())?;
+        longer.parts.insert(1, calls.clone());
+        longer.is_valid(self.test).then_some(longer)
     }
 
     fn filled(&mut self, scenario: Scenario) -> Scenario {
@@ -118,17 +161,14 @@ impl<'a> Candidates<'a> {
     }
 
     pub fn observe(&mut self, probe: &Probe) {
-        for (history, _) in &probe.runs {
-            for ((_, call), entry) in probe.scenario.calls().zip(&history.entries) {
-                let behaviour = &mut self.behaviours[call.operation];
-                match &entry.outcome {
-                    Outcome::Returned(result) if behaviour.results.len() < 2 => {
-                        _ = behaviour.results.insert(result.clone())
-                    }
-                    Outcome::Pending => behaviour.blocks = true,
-                    _ => {}
-                }
-            }
+        self.behaviours.observe(probe, self.test);
+        for (operation, weight) in self.generator.weights.iter_mut().enumerate() {
+            let is_on_guard = self.test.is_guard(self.test.operations[operation].receiver);
+            *weight = if is_on_guard || self.behaviours.has_effect(operation) {
+                EFFECT_WEIGHT
+            } else {
+                1
+            };
         }
     }
 
@@ -143,12 +183,12 @@ impl<'a> Candidates<'a> {
         let (adding, others): (Vec<usize>, Vec<usize>) = operations.into_iter().partition(adds);
         for operation in [&others[..], &others, &adding].concat() {
             let step = self.generator.step(operation);
-            let observes = |own: usize| self.behaviours[own].results.len() > 1 && !test.operations[own].is_ignored;
+            let observes = |own: usize| self.behaviours.has_several_results(own) && !test.operations[own].is_ignored;
             let is_useful = step.iter().any(|call| observes(call.operation))
-                && !step.iter().any(|call| self.behaviours[call.operation].blocks);
+                && !step.iter().any(|call| self.behaviours.blocks(call.operation));
             let mut longer = scenario.clone();
             longer.parts[suffix].extend(step);
-            if is_useful && steps(&longer.parts[suffix], test).len() <= SUFFIX_STEPS && longer.is_valid(test) {
+            if is_useful && steps(&longer.parts[suffix], test) <= SUFFIX_STEPS && longer.is_valid(test) {
                 scenario = longer;
             }
         }

@@ -3,6 +3,7 @@
 //! A call's *path* is its operation, its number of scheduling points, and its result without numbers. That separates an insertion from
 //! a replacement, or a push into an empty queue from one into a full queue, and needs no coverage of the code.
 
+use super::behaviour::Behaviours;
 use deadheat_api::protocol::description::{Description, Domain};
 use deadheat_api::protocol::history::{Entry, History, Outcome};
 use deadheat_api::protocol::scenario::{Call, Scenario};
@@ -14,6 +15,10 @@ const PATHS: u32 = 4;
 const TRIPLE: u32 = 2;
 /// A call counts this many times if its path depends on which thread runs first.
 const DEPENDENT: u32 = 3;
+/// A combination counts this many times less for each call that only observes.
+const OBSERVER: u32 = 4;
+/// The weight of a blocked call that returns if it is started afresh. Such a scenario fails in some schedule.
+const RESTARTED: u32 = 1 << 12;
 
 /// The scheduling points of each call of an execution.
 pub type Paths = Vec<u64>;
@@ -52,6 +57,7 @@ pub(super) fn paths(scenario: &Scenario, history: &History, points: &Paths) -> V
 struct Concurrent {
     thread: usize,
     operation: usize,
+    has_effect: bool,
     /// The first argument that other calls can have too.
     key: Option<u8>,
     /// Its path in each run, ascending.
@@ -68,8 +74,19 @@ impl Concurrent {
     }
 }
 
-pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
+pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> Vec<Pair> {
     let scenario = &probe.scenario;
+    // A call that its own thread's guard blocks is a mistake of the scenario.
+    let is_blocked = |call: usize| {
+        probe
+            .runs
+            .iter()
+            .all(|(run, _)| run.entries[call].outcome == Outcome::Pending)
+    };
+    let mut guards = scenario.guards(test).into_iter().enumerate();
+    if guards.any(|(call, guards)| !guards.others.is_empty() && is_blocked(call)) {
+        return Vec::new();
+    }
     let runs = Vec::from_iter(
         probe
             .runs
@@ -83,6 +100,8 @@ pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
         Concurrent {
             thread,
             operation: call.operation,
+            has_effect: behaviours.has_effect(call.operation)
+                || test.is_guard(test.operations[call.operation].receiver),
             key: arguments
                 .find(|(_, domain)| **domain != Domain::Unique)
                 .map(|(key, _)| *key),
@@ -96,33 +115,39 @@ pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
             .filter(|(_, (part, _))| *part > 0)
             .map(describe),
     );
-    let collide = |a: &Concurrent, b: &Concurrent| a.key.zip(b.key).is_none_or(|(a, b)| a == b);
-    let mut pairs = Vec::new();
-    let mut add = |weight: u32, mut parts: Vec<u64>, shape: (u8, bool)| {
+    let restarted = probe
+        .runs
+        .iter()
+        .filter_map(|(run, _)| scenario.calls().nth(run.restarted.as_ref()?.0));
+    let mut pairs = Vec::from_iter(restarted.map(|(_, call)| Pair {
+        key: hash((RESTARTED, call.operation)),
+        weight: RESTARTED,
+    }));
+    let mut add = |weight: u32, mut parts: Vec<u64>, shape: u8, calls: &[&Concurrent]| {
         parts.sort_unstable();
-        // Calls with different keys rarely meet.
-        pairs.push(Pair {
-            key: hash((weight, parts, shape)),
-            weight: if shape.1 { weight } else { weight / 2 },
-        });
+        // Calls with different keys rarely meet, and calls that only observe never do.
+        let mut keys = calls.iter().filter_map(|call| call.key);
+        let collides = keys.next().is_none_or(|first| keys.all(|key| key == first));
+        let observers = calls.iter().filter(|call| !call.has_effect).count();
+        pairs.extend((observers < calls.len()).then(|| Pair {
+            key: hash((weight, parts, shape, collides)),
+            weight: weight * OBSERVER.pow(2 - observers.min(2) as u32) / if collides { 1 } else { 2 },
+        }));
     };
     for (at, a) in calls.iter().enumerate() {
         for (other, b) in calls.iter().enumerate().filter(|(_, b)| b.thread != a.thread) {
-            add(
-                OPERATIONS,
-                vec![a.operation as u64, b.operation as u64],
-                (0, collide(a, b)),
-            );
+            add(OPERATIONS, vec![a.operation as u64, b.operation as u64], 0, &[a, b]);
             add(
                 PATHS * a.factor().max(b.factor()),
                 vec![hash(&a.paths), hash(&b.paths)],
-                (0, collide(a, b)),
+                0,
+                &[a, b],
             );
             if let Some(next) = calls.get(at + 1).filter(|next| next.thread == a.thread) {
                 // Both calls may run while the third is preempted.
-                let (sequence, collides) = ((a.operation, next.operation), collide(a, b) && collide(next, b));
-                add(TRIPLE, vec![hash((sequence, b.operation))], (1, collides));
-                add(TRIPLE * b.factor(), vec![hash((sequence, &b.paths))], (3, collides));
+                let sequence = (a.operation, next.operation);
+                add(TRIPLE, vec![hash((sequence, b.operation))], 1, &[a, next, b]);
+                add(TRIPLE * b.factor(), vec![hash((sequence, &b.paths))], 3, &[a, next, b]);
             }
             for c in calls[other..]
                 .iter()
@@ -131,11 +156,29 @@ pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
                 add(
                     2 * TRIPLE,
                     [a, b, c].map(|call| call.operation as u64).into(),
-                    (2, collide(a, b) && collide(b, c) && collide(a, c)),
+                    2,
+                    &[a, b, c],
                 );
             }
         }
     }
+    // Blocked calls, guards and threads matter by their number.
+    let most = |count: &dyn Fn(&History) -> usize| probe.runs.iter().map(|(run, _)| count(run)).max();
+    let waiters = most(&|run| (0..run.entries.len()).filter(|call| run.overlaps(*call)).count());
+    let held = scenario.guards(test).iter().map(|guards| guards.others.len()).max();
+    let mut operations = Vec::from_iter(calls.iter().filter(|call| call.has_effect).map(|call| call.operation));
+    operations.sort_unstable();
+    operations.dedup();
+    pairs.push(Pair {
+        key: hash((
+            operations,
+            waiters,
+            held,
+            scenario.threads().len(),
+            scenario.constructor,
+        )),
+        weight: TRIPLE,
+    });
     pairs.sort_unstable();
     pairs.dedup();
     pairs

@@ -425,6 +425,20 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
             sets.anchor(index);
         }
     }
+    // The results of one generated test that are only not atomic are one finding.
+    let test_of = |index: usize| {
+        entries[index]
+            .0
+            .scenario
+            .as_ref()
+            .filter(|own| own.only_not_atomic)?
+            .source
+            .as_ref()
+    };
+    for &index in failures.iter().filter(|index| test_of(**index).is_some()) {
+        let first = failures.iter().find(|other| test_of(**other) == test_of(index));
+        sets.join(index, *first.unwrap_or(&index));
+    }
     let is_timing = |index: usize| entries[index].0.verdict == Verdict::Timing;
     for &a in &failures {
         let is_same = |b: &&usize| {

@@ -18,6 +18,13 @@ pub enum GeneratedNotice {
         /// How that fails.
         failure: String,
     },
+    /// A further constructor panics.
+    FailingConstructor {
+        /// Its name.
+        name: String,
+        /// The message of the panic.
+        message: String,
+    },
     /// The results of these operations differ between two serial runs of the same order.
     VaryingResults(Vec<String>),
     /// No two threads can use its handles.
@@ -33,9 +40,10 @@ impl fmt::Display for GeneratedNotice {
                 "{} skipped, because serial runs fail; the first is `{scenario}`: {failure}",
                 count((*skipped).into(), "scenario")
             ),
+            GeneratedNotice::FailingConstructor { name, message } => write!(f, "the constructor `{name}` was left out, because it panics: {message}"),
             GeneratedNotice::VaryingResults(operations) => write!(
                 f,
-                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times and hash orders out of results",
+                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times, thread numbers and hash orders out of results",
                 operations.join("`, `")
             ),
             GeneratedNotice::NoScenario => f.write_str("a generated test has no scenario with two threads; list operations for both handles, or make one cloneable"),

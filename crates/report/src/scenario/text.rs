@@ -52,7 +52,8 @@ impl Scenario {
         if let Some(more) = parts[0].len().checked_sub(MAX_PREFIX).filter(|more| *more > 1) {
             parts[0].splice(MAX_PREFIX / 2..MAX_PREFIX / 2 + more, [format!("({more} more calls)")]);
         }
-        table::lines(&parts)
+        let constructor = self.text.split_once(": ").map(|(name, _)| format!("made by {name}"));
+        constructor.into_iter().chain(table::lines(&parts)).collect()
     }
 
     fn whose(&self, call: &Call) -> String {
@@ -103,6 +104,12 @@ impl Scenario {
 
     /// Why a serial run with the same results does not count.
     pub(crate) fn real_time(&self) -> Option<String> {
+        if let Some(call) = self.restarted.and_then(|at| self.calls.get(at)) {
+            let (whose, call) = (self.whose(call), &call.call);
+            return Some(format!(
+                "`{call}` ({whose}) should have woken: the same call returns if it is started afresh"
+            ));
+        }
         let name = |at: &usize| {
             self.calls
                 .get(*at)
@@ -121,14 +128,23 @@ impl Scenario {
         })
     }
 
-    /// The advice for a structure that is meant to behave so.
-    pub(crate) fn hint(&self) -> Option<String> {
+    /// The advice for a structure that is meant to behave so. The `others` are those of further entries.
+    pub(crate) fn hint<'a>(&'a self, others: impl Iterator<Item = &'a Scenario>) -> Option<String> {
         let line = |exemption: &Exemption| match exemption {
             Exemption::MayFail { operation, result } => format!("`.may_fail({operation:?}, {result:?})`"),
             Exemption::IgnoreResult { operation } => format!("`.ignore_result({operation:?})`"),
             Exemption::IgnoreResults => "`.ignore_results()`".into(),
+            Exemption::MayBlock { operation } => format!("`.may_block({operation:?})`"),
             Exemption::MayLeak => "`.may_leak()`".into(),
         };
+        if self.only_not_atomic {
+            let all = [self].into_iter().chain(others).filter(|own| own.only_not_atomic);
+            let lines = BTreeSet::from_iter(all.filter_map(|own| own.exemptions.first()).map(line));
+            let lines = Vec::from_iter(lines).join(" and ");
+            return Some(format!(
+                "only results are wrong, and only beside other calls; if they need not be atomic, add {lines} before `.run()`"
+            ));
+        }
         let lines = Vec::from_iter(self.exemptions.iter().map(line));
         (!lines.is_empty()).then(|| {
             format!(

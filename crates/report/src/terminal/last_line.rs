@@ -59,7 +59,10 @@ fn depth(stats: &Stats) -> (&'static str, String, Option<String>) {
     }
     let schedules = count(stats.schedules.into(), "schedule");
     match (stats.complete.get(), stats.effort) {
-        (true, _) if let Some(scenarios) = stats.scenarios => ("complete", format!(" in {}", scenarios.words()), None),
+        (true, _) if let Some(scenarios) = stats.scenarios => {
+            let bounds = Some("Other scenarios were not tried.".into());
+            ("complete", format!(" in {}", scenarios.words()), bounds)
+        }
         (true, Some(Effort::Quick)) => (
             "complete",
             " in the default schedule".into(),

@@ -5,6 +5,9 @@ use crate::reading::printable;
 use crate::scenario::Scenario;
 use std::fmt::{Result, Write};
 
+/// A longer test is not copied into the report.
+const MAX_TEST_LINES: usize = 20;
+
 /// Its calls, and what serial runs allow.
 pub fn write(out: &mut String, scenario: &Scenario) -> Result {
     writeln!(out, "  {}", paint(BOLD, "scenario:"))?;
@@ -24,8 +27,23 @@ pub fn write(out: &mut String, scenario: &Scenario) -> Result {
 }
 
 /// The test to paste. `scenario` is not sanitised, since that would escape its line ends.
-pub fn write_test(out: &mut String, scenario: &Scenario) -> Result {
-    let Some(test) = &scenario.test else {
+pub fn write_test(out: &mut String, id: &str, scenario: &Scenario) -> Result {
+    if scenario
+        .source
+        .as_ref()
+        .is_some_and(|source| source.file.ends_with(".rs"))
+    {
+        writeln!(
+            out,
+            "  a test that needs no deadheat: cargo deadheat reproduce {}",
+            printable(id)
+        )?;
+    }
+    let Some(test) = scenario
+        .test
+        .as_ref()
+        .filter(|test| test.lines().count() <= MAX_TEST_LINES)
+    else {
         let line = printable(&format!(".scenario({:?})", scenario.text));
         return writeln!(out, "  to test only this scenario, add before `.run()`: {line}");
     };

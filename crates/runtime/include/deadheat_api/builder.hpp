@@ -154,6 +154,12 @@ public:
         return this->self();
     }
 
+    /// Lets a call of this operation stay blocked although a new one would return.
+    Self may_block(const std::string& name) const {
+        for (auto* operation : test().named(name)) operation->may_block = true;
+        return this->self();
+    }
+
     /// Lets payloads outlive the structure, as with deferred reclamation.
     Self may_leak() const {
         test().may_leak = true;
@@ -186,8 +192,8 @@ protected:
 
 } // namespace detail
 
-/// The operations of a guard. `drop`, which destroys it, is one of them. While a thread has a guard, it calls nothing
-/// else.
+/// The operations of a guard. `drop`, which destroys it, is one of them. A thread may keep several guards, but does
+/// not use a handle while it has a guard from it.
 template <class G>
 class Guard : public detail::Owned<Guard<G>, G, detail::Calls<Guard<G>, G>> {
 public:
@@ -226,9 +232,17 @@ public:
     /// Each execution calls `construct` for a new object. Its type need not be movable.
     template <class Construct>
     explicit Test(Construct construct, detail::Location location = detail::Location::caller()) : Test::Rules(location) {
-        this->test().construct = [construct](std::vector<detail::Object>& objects) {
+        static_cast<void>(constructor("", construct));
+    }
+
+    /// A further constructor. Each scenario uses one of them.
+    template <class Construct>
+    Test constructor(const std::string& name, Construct construct) const {
+        const auto make = [construct](std::vector<detail::Object>& objects) {
             objects[0] = detail::Object::from([&]() -> S { return construct(); });
         };
+        this->test().add_constructor({name, make});
+        return *this;
     }
 
     /// What must be true of the shared object when the threads have ended.
@@ -254,11 +268,19 @@ public:
     template <class Construct>
     explicit Pair(Construct construct, detail::Location location = detail::Location::caller()) : Pair::Rules(location) {
         this->test().kinds.resize(3, {detail::Kind::unique});
-        this->test().construct = [construct](std::vector<detail::Object>& objects) {
+        static_cast<void>(constructor("", construct));
+    }
+
+    /// A further constructor. Each scenario uses one of them.
+    template <class Construct>
+    Pair constructor(const std::string& name, Construct construct) const {
+        const auto make = [construct](std::vector<detail::Object>& objects) {
             std::pair<A, B> handles = construct();
             objects[1] = detail::Object::from([&] { return std::move(handles.first); });
             objects[2] = detail::Object::from([&] { return std::move(handles.second); });
         };
+        this->test().add_constructor({name, make});
+        return *this;
     }
 
     /// Names the first handle, and lists its operations.

@@ -67,7 +67,7 @@ struct Kind {
         unique,    ///< A handle that only one thread can have.
         cloneable, ///< A handle of which each thread gets a copy.
         derived,   ///< A handle that is made for each thread from the object of the kind `parent`.
-        guard,     ///< A guard or a pending future. While a thread has one, it uses nothing else.
+        guard,     ///< A guard or a pending future. A call acts on the newest one of its kind.
     };
 
     Role role;
@@ -91,6 +91,8 @@ struct Operation {
     bool is_ignored = false;
     /// A call whose result begins with one of these may count as not made.
     std::vector<std::string> failures = {};
+    /// A call may stay blocked although it would return if it were started afresh.
+    bool may_block = false;
 };
 
 struct Invariant {
@@ -99,20 +101,42 @@ struct Invariant {
     std::function<bool(const Holdings&)> holds;
 };
 
+struct Constructor {
+    std::string name;
+    /// Makes the shared object and the handles that come with it, each at the index of its kind.
+    std::function<void(std::vector<Object>&)> make;
+};
+
 struct Definition {
     std::size_t add_kind(Kind kind) {
         kinds.push_back(std::move(kind));
         return kinds.size() - 1;
     }
 
-    void add_operation(Operation operation) {
-        const std::string& name = operation.name;
+    static void check_name(const std::string& name) {
         const auto is_allowed = [](unsigned char c) {
             return std::isalnum(c) || c == '_' || c == '.' || c == ':' || c == '-';
         };
         if (name.empty() || !std::all_of(name.begin(), name.end(), is_allowed)) {
             throw std::invalid_argument("the name \"" + name + "\" may only have letters, digits and `_.:-`");
         }
+    }
+
+    /// The first constructor needs no name.
+    void add_constructor(Constructor constructor) {
+        if (!constructors.empty()) check_name(constructor.name);
+        for (const auto& other : constructors) {
+            if (other.name == constructor.name)
+                throw std::invalid_argument("two constructors are named `" + other.name + "`");
+        }
+        constructors.push_back(std::move(constructor));
+    }
+
+    bool is_guard(std::size_t kind) const { return kinds[kind].role == Kind::guard; }
+
+    void add_operation(Operation operation) {
+        const std::string& name = operation.name;
+        check_name(name);
         if (find(name)) throw std::invalid_argument("two operations are named `" + name + "`");
         for (const Domain domain : operation.arguments) {
             if (domain.first > domain.last)
@@ -157,6 +181,8 @@ struct Definition {
         };
         line({"deadheat-api", "1"});
         line({"source", to_string(start.line), to_string(last_line), start.file});
+        line({"revision", "2"});
+        for (std::size_t at = 1; at < constructors.size(); ++at) line({"constructor", constructors[at].name});
         for (const auto& kind : kinds) {
             const std::string roles[] = {"shared", "unique", "cloneable", "derived", "guard"};
             std::vector<std::string> fields{"kind", roles[kind.role]};
@@ -172,6 +198,7 @@ struct Definition {
             }
             line(fields);
             if (operation.is_ignored) line({"ignored"});
+            if (operation.may_block) line({"may-block"});
             for (const auto& result : operation.failures) line({"failure", result});
         }
         if (may_leak) line({"may-leak"});
@@ -181,8 +208,7 @@ struct Definition {
 
     /// The place of the test's constructor.
     Location start{};
-    /// Makes the shared object and the handles that come with it, each at the index of its kind.
-    std::function<void(std::vector<Object>&)> construct;
+    std::vector<Constructor> constructors;
     /// Empty if the test has no model.
     std::function<Object()> construct_model;
     std::vector<Kind> kinds;

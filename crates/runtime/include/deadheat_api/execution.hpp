@@ -24,13 +24,24 @@ public:
     }
 
 protected:
-    /// Returns when this part may make its next call.
-    virtual void before(std::size_t /* part */, bool /* is_first */) {}
+    /// Returns when this part may make its next call, with these holdings.
+    virtual void before(std::size_t /* part */, bool /* is_first */, const Holdings&) {}
     /// The part's call has ended.
     virtual void after(std::size_t /* part */) {}
+    /// Returns when a thread that has made its calls may end.
+    virtual void before_exit() {}
 
     virtual void check(const Invariant& invariant, const Holdings& holdings) {
         if (!invariant.holds(holdings)) fail_assertion(invariant.message.c_str(), invariant.location);
+    }
+
+    std::string make_call(const Call& call, Holdings& holdings) const {
+        Numbers numbers(call.arguments, ledger_);
+        try {
+            return call.is_omitted ? skipped : call.operation->body(holdings, numbers).value_or(skipped);
+        } catch (...) {
+            return print_exception();
+        }
     }
 
     const std::shared_ptr<const Definition> test_;
@@ -45,13 +56,16 @@ private:
         std::vector<Holdings> all(scenario_.suffix());
         for (auto& holdings : all) holdings = {&shared, std::vector<Object>(kinds)};
         Holdings& main = all[0];
-        test_->construct(main.own);
+        test_->constructors[scenario_.constructor].make(main.own);
         shared = std::move(main.own[0]);
         on_main(0, main);
         distribute(all);
         std::vector<std::thread> threads;
         for (std::size_t part = 1; part < all.size(); ++part) {
-            threads.emplace_back([this, part, holdings = &all[part]] { make_calls(part, *holdings); });
+            threads.emplace_back([this, part, holdings = &all[part]] {
+                make_calls(part, *holdings);
+                before_exit();
+            });
         }
         for (auto& thread : threads) thread.join();
         for (std::size_t kind = 1; kind < kinds; ++kind) {
@@ -91,22 +105,22 @@ private:
     }
 
     void make_calls(std::size_t part, Holdings& holdings) {
+        // For each kind, the guards that newer ones cover.
+        std::vector<std::vector<Object>> covered(holdings.own.size());
         for (auto number = scenario_.starts[part]; number < scenario_.starts[part + 1]; ++number) {
-            before(part, number == scenario_.starts[part]);
+            const Operation& operation = *scenario_.calls[number].operation;
+            if (const auto kind = operation.produces; kind && test_->is_guard(*kind))
+                covered[*kind].push_back(std::move(holdings.own[*kind]));
+            before(part, number == scenario_.starts[part], holdings);
             log_.note(Note::call, number);
             const std::string result = make_call(scenario_.calls[number], holdings);
+            if (auto& older = covered[operation.receiver]; operation.consumes && !older.empty()) {
+                holdings.own[operation.receiver] = std::move(older.back());
+                older.pop_back();
+            }
             if (const char* fault = Faults::take()) log_.note(Note::panic, number, fault);
             else log_.note(Note::result, number, result);
             after(part);
-        }
-    }
-
-    std::string make_call(const Call& call, Holdings& holdings) const {
-        Numbers numbers(call.arguments, ledger_);
-        try {
-            return call.is_omitted ? skipped : call.operation->body(holdings, numbers).value_or(skipped);
-        } catch (...) {
-            return print_exception();
         }
     }
 

@@ -17,6 +17,7 @@ enum class Note : std::uint8_t {
     panic,    ///< It fails with the text.
     expected, ///< The sequential model gives the text as its result.
     end,      ///< The structure is destroyed, and this many payloads are left.
+    restarted, ///< The call stays blocked, but the same call returns the text if it is started afresh.
 };
 
 /// The runtime's table.

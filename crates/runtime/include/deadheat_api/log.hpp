@@ -25,6 +25,9 @@ public:
     /// Sends the notes to the tool, or keeps them if that is null.
     Log(const Hooks* tool, std::size_t calls) : tool_(tool), slots_(tool ? 0 : calls + 1) {}
 
+    /// Null without deadheat.
+    const Hooks* tool() const { return tool_; }
+
     void note(Note note, std::size_t number, const std::string& text = {}) {
         if (is_closed_.get() != 0) return;
         if (tool_) return tool_->note(note, number, text.data(), text.size());

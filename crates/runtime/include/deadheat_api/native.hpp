@@ -26,7 +26,7 @@ public:
     History make() {
         for (std::size_t part = 1; part < scenario_.suffix(); ++part) missing_ += scenario_.size_of(part) > 0;
         start();
-        finish(timeout, [] { return false; });
+        finish(ends(timeout, [] { return false; }));
         return log_.close();
     }
 
@@ -34,7 +34,7 @@ private:
     /// The execution counts as stuck after this time.
     static constexpr Milliseconds timeout{20'000};
 
-    void before(std::size_t part, bool is_first) override {
+    void before(std::size_t part, bool is_first, const Holdings&) override {
         if (!is_first || part == 0 || part == scenario_.suffix()) return;
         missing_.fetch_sub(1, std::memory_order_relaxed);
         while (missing_.load(std::memory_order_relaxed) > 0) std::this_thread::yield();
@@ -55,7 +55,8 @@ public:
 
     std::string scenario() {
         last_unique_ = 0;
-        std::string text = '[' + steps(random_() % 2);
+        const std::string& constructor = test_.constructors[random_() % test_.constructors.size()].name;
+        std::string text = constructor + (constructor.empty() ? "[" : ": [") + steps(random_() % 2);
         text += "] " + steps(1 + random_() % 2);
         text += " | " + steps(1 + random_() % 2);
         return text + " [" + steps(1) + ']';
@@ -142,9 +143,12 @@ private:
     /// Empty if one of them stays blocked, or if a call lacks its handle.
     std::vector<History> serial_runs(const Scenario& scenario, Milliseconds patience) const {
         std::vector<History> runs;
-        for (const auto& order : scenario.orders()) {
-            const History& run =
-                runs.emplace_back(std::make_shared<SerialRun>(test_, scenario, nullptr)->make(order, patience));
+        const auto orders = scenario.orders();
+        for (const auto& order : orders) {
+            const auto serial = std::make_shared<SerialRun>(test_, scenario, nullptr);
+            // The repetition also shows the results that depend on thread numbers.
+            if (&order == &orders.back()) serial->keep_threads();
+            const History& run = runs.emplace_back(serial->make(order, patience));
             if (!run.panic.empty()) fail(run.panic + " (in a serial run)", scenario, run);
             if (!run.leaked) return {};
             for (std::size_t number = 0; number < run.results.size(); ++number) {

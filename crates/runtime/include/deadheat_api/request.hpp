@@ -1,5 +1,6 @@
-// Does what deadheat asks of a test. The first line of a request is `run`, `serial` or `probe`, and each further line
-// is a scenario.
+// Does what deadheat asks of a test. The first line of a request is `run`, `serial`, `probe`, or `order` with the
+// parts of one serial order and perhaps `alive`, `twice`, or `hasty` and the numbers of calls. Each further line is a
+// scenario.
 #pragma once
 
 #include "native.hpp"
@@ -27,9 +28,22 @@ inline void serve(const std::shared_ptr<const Definition>& test, unsigned last_l
             continue;
         }
         const Faults collected;
-        for (const auto& order : scenario.orders(lines[0] == "probe")) {
+        const auto serial = [&] { return std::make_shared<SerialRun>(test, scenario, tool); };
+        const auto words = split(lines[0], ' ');
+        Order named, hasty;
+        Order* list = &named;
+        for (const auto word : words) {
+            std::size_t number = 0;
+            if (word == "hasty") list = &hasty;
+            if (std::from_chars(word.data(), word.data() + word.size(), number).ec == std::errc()) list->push_back(number);
+        }
+        for (const auto& order : words[0] == "order" ? std::vector<Order>{named} : scenario.orders(words[0] == "probe")) {
+            const auto run = serial();
+            if (words.back() == "alive") run->keep_threads();
+            run->hasten(hasty);
             begin();
-            std::make_shared<SerialRun>(test, scenario, tool)->make(order, virtual_patience);
+            if (words.back() == "twice") run->make_twice(order, virtual_patience, serial(), begin);
+            else run->make(order, virtual_patience);
         }
     }
 }

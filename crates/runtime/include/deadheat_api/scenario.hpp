@@ -1,6 +1,7 @@
 // A scenario and its text: `[push(1)] push(2), pop() | pop() [len()]`.
 //
 // The calls in the first brackets run before the threads, which `|` separates, and those in the last run after them.
+// The name of a further constructor and a colon may come first.
 #pragma once
 
 #include "definition.hpp"
@@ -64,6 +65,12 @@ struct Scenario {
     Scenario(std::string_view text, const Definition& test) {
         std::string_view before, after;
         text = trimmed(text);
+        for (std::size_t at = 1; at < test.constructors.size() && constructor == 0; ++at) {
+            const std::string label = test.constructors[at].name + ": ";
+            if (text.substr(0, label.size()) != label) continue;
+            text = trimmed(text.substr(label.size()));
+            constructor = at;
+        }
         if (const auto end = text.find(']'); end != text.npos && text.front() == '[') {
             before = text.substr(1, end - 1);
             text.remove_prefix(end + 1);
@@ -91,6 +98,19 @@ struct Scenario {
         return false;
     }
 
+    /// The numbers of the calls that made the guards which a thread has before this call.
+    std::vector<std::size_t> guards_at(std::size_t number, const Definition& test) const {
+        std::vector<std::size_t> makers;
+        for (auto earlier = starts[calls[number].part]; earlier < number; ++earlier) {
+            const Operation& operation = *calls[earlier].operation;
+            const auto is_own = [&](auto maker) { return calls[maker].operation->produces == operation.receiver; };
+            const auto own = std::find_if(makers.rbegin(), makers.rend(), is_own);
+            if (operation.consumes && own != makers.rend()) makers.erase(std::next(own).base());
+            if (operation.produces && test.is_guard(*operation.produces)) makers.push_back(earlier);
+        }
+        return makers;
+    }
+
     /// Every serial order, and the first one again. A probe has only the first and the last.
     std::vector<Order> orders(bool is_probe = false) const {
         Order order;
@@ -103,6 +123,8 @@ struct Scenario {
         return all;
     }
 
+    /// The number of its constructor.
+    std::size_t constructor = 0;
     /// Those of the prefix, of each thread, and of the suffix.
     std::vector<Call> calls;
     /// The number of each part's first call, and then the number of calls.

@@ -1,4 +1,6 @@
-//! Takes one generated test through its scenarios, until a finding is proven or the planner is finished.
+//! Takes one generated test through its scenarios, until the planner is finished.
+//!
+//! A lead is shrunk and proven at once, and its like is then ignored. Results that are only not atomic wait until the end.
 
 use super::lead::{Lead, Sign};
 use super::searcher::{Search, Searcher};
@@ -19,14 +21,15 @@ use deadheat_planner::scenarios::{Known, ScenarioItem, ScenarioPlanner};
 use deadheat_report::notice::{GeneratedNotice, Notice};
 use deadheat_report::scenario::Scenarios;
 use deadheat_report::{Remaining, Stop};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named.
+/// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named or
+/// is searched again.
 const PATIENCE: u64 = 12;
 const SHRINKING_PATIENCE: u64 = 40;
-const NAMED_PATIENCE: u64 = 256;
+const LONG_PATIENCE: u64 = 256;
 /// Shrinking and the hunt of a lead may each take this long, whatever is left of the budget.
 const PROOF_TIME: Duration = Duration::from_secs(30);
 
@@ -39,11 +42,15 @@ pub(super) struct Driver<'a> {
     /// The test's results are added to it.
     hunt: &'a mut Hunt,
     known: Known,
-    /// The signs that have had their hunt.
+    /// The shrunk leads that have had their hunt.
+    followed: Vec<Lead>,
+    /// The signs from which they were shrunk.
     dismissed: Vec<Sign>,
+    /// The first lead of each minor sign.
+    minor: Vec<Lead>,
     counts: Scenarios,
     serial_failures: Vec<(Scenario, String)>,
-    varying: BTreeSet<usize>,
+    failing_constructors: BTreeMap<usize, String>,
     has_finding: bool,
 }
 
@@ -64,10 +71,12 @@ impl<'a> Driver<'a> {
             footprints,
             hunt,
             known: Known::default(),
+            followed: Vec::new(),
             dismissed: Vec::new(),
+            minor: Vec::new(),
             counts: Scenarios::default(),
             serial_failures: Vec::new(),
-            varying: BTreeSet::new(),
+            failing_constructors: BTreeMap::new(),
             has_finding: false,
         }
     }
@@ -95,14 +104,19 @@ impl<'a> Driver<'a> {
         if test.description.scenarios.is_empty() {
             is_finished = self.generate(&progress)?;
         }
+        for lead in std::mem::take(&mut self.minor) {
+            if !self.collector.has_enough() && !self.stage.interrupted() && self.hunt.trouble.is_none() {
+                self.follow(lead)?;
+            }
+        }
         progress.finish();
         self.conclude(is_finished);
         Ok(())
     }
 
     fn must_stop(&self) -> bool {
-        let has_enough = self.has_finding && self.test.description.scenarios.is_empty() || self.collector.has_enough();
-        has_enough || self.stage.stopped() || self.dismissed.len() >= MAX_EXAMINED || self.hunt.trouble.is_some()
+        let has_enough = self.collector.has_enough() || self.followed.len() >= MAX_EXAMINED;
+        has_enough || self.stage.stopped() || self.hunt.trouble.is_some()
     }
 
     fn searcher(&self) -> Searcher<'_> {
@@ -117,14 +131,20 @@ impl<'a> Driver<'a> {
 
     /// Searches each scenario for a sign that is not dismissed, and is like the given one. The results end with the first lead.
     fn search(&self, scenarios: &[Scenario], patience: u64, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
-        let (searcher, dismissed) = (self.searcher(), &self.dismissed);
-        let is_wanted = |sign: &Sign| {
-            like.is_none_or(|like| like.is_like(sign)) && !dismissed.iter().any(|other| other.is_same(sign))
+        let (searcher, dismissed, followed) = (self.searcher(), &self.dismissed, &self.followed);
+        let is_named = !self.test.description.scenarios.is_empty();
+        let is_wanted = |sign: &Sign, scenario: &Scenario| match like {
+            Some(like) => like.is_like(sign),
+            None if is_named => !dismissed.iter().any(|other| other.is_same(sign)),
+            None => {
+                let is_known = dismissed.iter().any(|other| other.is_same(sign));
+                !sign.is_minor() && !is_known && !followed.iter().any(|lead| lead.explains(sign, scenario))
+            }
         };
         let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
         let stop = || has_lead.load(Relaxed);
         let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |scenario| {
-            let search = searcher.search(scenario, patience, &is_wanted)?;
+            let search = searcher.search(scenario, patience, &|sign| is_wanted(sign, scenario))?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
             Ok(search)
         });
@@ -141,9 +161,13 @@ impl<'a> Driver<'a> {
 
     /// Counts a search. Returns whether it has shown news.
     fn take_in(&mut self, scenario: &Scenario, search: &Search) -> bool {
+        let guards = scenario.guards(&self.test.description).into_iter();
+        let max_guards = guards
+            .map(|guards| guards.others.len() + usize::from(guards.own.is_some()))
+            .max();
         match &search.serial_failure {
             Some(_) if self.stage.stopped() => {}
-            Some(failure) => self.serial_failures.push((scenario.clone(), failure.clone())),
+            Some(failure) => self.fails_serially(scenario, failure),
             None => {
                 self.counts = self.counts.plus(Scenarios {
                     tried: 1,
@@ -151,6 +175,7 @@ impl<'a> Driver<'a> {
                     max_threads: scenario.threads().len() as u32,
                     max_calls: scenario.threads().iter().flatten().count() as u32,
                     passed_over: 0,
+                    max_guards: max_guards.unwrap_or(0) as u32,
                 });
             }
         }
@@ -160,8 +185,20 @@ impl<'a> Driver<'a> {
                 count: search.inconclusive,
             });
         }
-        self.varying.extend(&search.varying);
+        for lead in &search.minor {
+            if !self.minor.iter().any(|known| known.sign.is_same(&lead.sign)) {
+                self.minor.push(lead.clone());
+            }
+        }
         self.known.add(&search.searched)
+    }
+
+    /// A structure need not allow a call beside a guard, so a generated scenario with one may fail.
+    fn fails_serially(&mut self, scenario: &Scenario, failure: &str) {
+        let test = &self.test.description;
+        if !test.scenarios.is_empty() || !scenario.is_nested(test) {
+            self.serial_failures.push((scenario.clone(), failure.into()));
+        }
     }
 
     /// A named scenario also gets a whole hunt.
@@ -169,8 +206,13 @@ impl<'a> Driver<'a> {
         let patience = if self.options.effort == Effort::Quick {
             PATIENCE
         } else {
-            NAMED_PATIENCE
+            LONG_PATIENCE
         };
+        let is_valid = scenario.is_valid(&self.test.description);
+        if let Some(failure) = is_valid.then(|| self.searcher().serial_failure(scenario)).flatten() {
+            self.fails_serially(scenario, &failure);
+            return Ok(());
+        }
         let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() else {
             return Ok(());
         };
@@ -190,22 +232,35 @@ impl<'a> Driver<'a> {
                 None => return Ok(true),
                 Some(ScenarioItem::Probe(candidates)) => {
                     let probes = self.searcher().probe(&candidates)?;
-                    self.serial_failures.extend(probes.failures);
+                    for (scenario, failure) in &probes.failures {
+                        self.fails_serially(scenario, failure);
+                    }
+                    self.failing_constructors.extend(probes.failing_constructors);
                     planner.probed(probes.probes, probes.cost);
                 }
-                Some(ScenarioItem::Search(batch)) => self.search_batch(&batch, &mut planner)?,
+                Some(ScenarioItem::Search(batch)) => self.search_batch(&batch, PATIENCE, &mut planner)?,
+                Some(ScenarioItem::SearchAgain(batch)) => {
+                    let tried = self.counts.tried;
+                    self.search_batch(&batch, LONG_PATIENCE, &mut planner)?;
+                    self.counts.tried = tried;
+                }
             }
             self.counts.passed_over = planner.passed_over() as u32;
         }
         Ok(false)
     }
 
-    fn search_batch(&mut self, mut left: &[Scenario], planner: &mut ScenarioPlanner<'_>) -> Result<(), HuntError> {
+    fn search_batch(
+        &mut self,
+        mut left: &[Scenario],
+        patience: u64,
+        planner: &mut ScenarioPlanner<'_>,
+    ) -> Result<(), HuntError> {
         while !left.is_empty() && !self.must_stop() {
-            for search in self.search(left, PATIENCE, None)? {
+            for search in self.search(left, patience, None)? {
                 let has_news = self.take_in(&left[0], &search);
-                planner.searched(&left[0], search.searched.cost, has_news);
-                self.follow(search)?;
+                planner.searched(&left[0], &search.searched, has_news);
+                search.lead.map_or(Ok(()), |lead| self.follow(lead))?;
                 left = &left[1..];
             }
         }
@@ -213,10 +268,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Shrinks the scenario of a lead, and has it proven.
-    fn follow(&mut self, search: Search) -> Result<(), HuntError> {
-        let Some(mut lead) = search.lead else {
-            return Ok(());
-        };
+    fn follow(&mut self, mut lead: Lead) -> Result<(), HuntError> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
         self.stage.set_deadline(Instant::now().checked_add(PROOF_TIME));
         let mut tried = BTreeSet::new();
@@ -235,8 +287,15 @@ impl<'a> Driver<'a> {
             lead = less;
         }
         self.stage.set_deadline(deadline);
-        self.dismissed.extend([original, lead.sign.clone()]);
-        self.dismissed.dedup_by(|a, b| a.is_same(b));
+        self.dismissed.push(original);
+        if self
+            .followed
+            .iter()
+            .any(|known| known.explains(&lead.sign, &lead.scenario))
+        {
+            return Ok(());
+        }
+        self.followed.push(lead.clone());
         self.hunt_scenario(&lead.scenario.clone(), Some(lead))
     }
 
@@ -331,8 +390,16 @@ impl<'a> Driver<'a> {
             notices.push(GeneratedNotice::NoScenario);
             self.leave(Remaining::Error);
         }
-        let varying = self
-            .varying
+        notices.extend(
+            self.failing_constructors
+                .iter()
+                .map(|(number, message)| GeneratedNotice::FailingConstructor {
+                    name: test.constructors[number - 1].clone(),
+                    message: message.clone(),
+                }),
+        );
+        let varying = self.stage.serial(self.test).uncompared();
+        let varying = varying
             .iter()
             .map(|operation| &test.operations[*operation])
             .filter(|operation| !operation.is_ignored);
@@ -340,7 +407,7 @@ impl<'a> Driver<'a> {
         notices.extend((!varying.is_empty()).then_some(GeneratedNotice::VaryingResults(varying)));
         if self.stage.interrupted() {
             self.leave(Remaining::Interrupted);
-        } else if self.has_finding && test.scenarios.is_empty() {
+        } else if !is_finished && self.has_finding && !self.stage.stopped() {
             self.leave(Remaining::ScenariosAfterFinding);
         } else if !is_finished {
             self.leave(Remaining::Scenarios);

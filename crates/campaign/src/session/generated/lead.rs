@@ -1,6 +1,6 @@
 //! What a run of a scenario has shown that a hunt may prove.
 
-use crate::findings::scenario::{blame, violation};
+use crate::findings::scenario::{blame, not_atomic, violation};
 use crate::predict::detection::Detection;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::{BadEnd, Executed, Outcome, Run, Stage};
@@ -16,6 +16,8 @@ pub(super) enum Sign {
     Race([SiteId; 2]),
     /// A violation, and the operations to which it is attributed.
     Violation(Violation, Vec<String>),
+    /// Results of these operations that are only not atomic.
+    NotAtomic(Vec<String>),
     Failure(BadEnd),
     Misuse(MisuseKind),
     /// An access to a freed block, at this address of the code.
@@ -31,7 +33,30 @@ pub(super) struct Lead {
     pub sign: Sign,
 }
 
+impl Lead {
+    /// Whether this shrunk lead probably has the cause of a sign in another scenario, which makes all its concurrent calls too.
+    pub fn explains(&self, sign: &Sign, scenario: &Scenario) -> bool {
+        let count = |of: &Scenario, operation| {
+            of.threads()
+                .iter()
+                .flatten()
+                .filter(|call| call.operation == operation)
+                .count()
+        };
+        let has = |operation| count(scenario, operation) >= count(&self.scenario, operation);
+        let mut own = self.scenario.threads().iter().flatten();
+        let is_wrong_result = matches!(self.sign, Sign::Violation(Violation::NotLinearizable, _));
+        let is_like = self.sign.is_like(sign) || is_wrong_result && sign.is_minor();
+        self.sign.is_same(sign) || is_like && own.all(|call| has(call.operation))
+    }
+}
+
 impl Sign {
+    /// Whether it waits until the search is over.
+    pub fn is_minor(&self) -> bool {
+        matches!(self, Sign::NotAtomic(_))
+    }
+
     /// Those of the runs under one schedule. A race comes before the failure that it may have caused.
     pub fn of(stage: &Stage, detection: &Detection) -> Vec<Sign> {
         let (run, records) = (&detection.first, &detection.first.records);
@@ -43,7 +68,13 @@ impl Sign {
         let misuses = records.misuses.iter().map(|misuse| misuse.record.kind);
         signs.extend(misuses.filter(|kind| !kind.is_hazard()).map(Sign::Misuse));
         match violation(run).and_then(|violation| Some((violation, Executed::of(run, &detection.plan.values)?))) {
-            Some((violation, executed)) => signs.push(Sign::Violation(violation, blame(stage, &executed, violation).0)),
+            Some((violation, executed)) => {
+                let operations = (violation != Violation::Leak).then(|| not_atomic(stage, &executed));
+                signs.push(match operations.flatten() {
+                    Some(operations) => Sign::NotAtomic(operations),
+                    None => Sign::Violation(violation, blame(stage, &executed, violation).0),
+                })
+            }
             None if records.freed_twice || !records.ended_early && Outcome::of(run).as_harm().is_some() => {
                 signs.push(Sign::Failure(BadEnd::of(run)))
             }
@@ -65,6 +96,7 @@ impl Sign {
         match (self, other) {
             (Sign::Race(a), Sign::Race(b)) => a == b,
             (Sign::Violation(a, own), Sign::Violation(b, others)) => (a, own) == (b, others),
+            (Sign::NotAtomic(own), Sign::NotAtomic(others)) => others.iter().any(|other| own.contains(other)),
             (Sign::Failure(a), Sign::Failure(b)) => a.same(b),
             (Sign::Misuse(a), Sign::Misuse(b)) => a == b,
             (Sign::FreedUse(a), Sign::FreedUse(b)) => a == b,
@@ -76,6 +108,7 @@ impl Sign {
     pub fn is_like(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,
+            (Sign::NotAtomic(own), Sign::NotAtomic(others)) => own == others,
             _ => discriminant(self) == discriminant(other),
         }
     }

@@ -5,7 +5,7 @@ use crate::options::Options;
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::site_index::SiteIndex;
 use crate::search::{scripted, summary};
-use deadheat_api::protocol::check::{Verdict, varying_operations};
+use deadheat_api::protocol::check::Verdict;
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_api::protocol::{PROBE, RUN};
@@ -21,8 +21,6 @@ use std::collections::HashMap;
 
 /// What one serial order is taken to cost.
 const ORDER_COST: Cost = 400;
-/// A scenario that is known to fail gets this many times the patience.
-const KNOWN_FAILURE_FACTOR: u64 = 16;
 /// Scenarios are short, so 1/N of the usual bound recognises a call that spins for ever. A proof then uses a larger one.
 const HANG_DIVISOR: u64 = 20;
 
@@ -43,8 +41,8 @@ pub(super) struct Search {
     pub lead: Option<Lead>,
     /// How serial runs fail, if they do.
     pub serial_failure: Option<String>,
-    /// The operations whose results differ between equal serial runs.
-    pub varying: Vec<usize>,
+    /// The first lead of each minor sign that was not wanted.
+    pub minor: Vec<Lead>,
     /// Runs that a limit stopped.
     pub inconclusive: u32,
 }
@@ -56,6 +54,8 @@ pub(super) struct Probes {
     pub cost: Cost,
     /// The candidates whose serial runs fail, and how.
     pub failures: Vec<(Scenario, String)>,
+    /// The further constructors that panic, with their messages.
+    pub failing_constructors: Vec<(usize, String)>,
 }
 
 /// Whether two calls overlap, up to the first that panics.
@@ -104,6 +104,15 @@ impl Searcher<'_> {
                 .map(|harm| words::failure(&harm))
                 .or(outcome.inconclusive().then(|| "a run does not end".into()));
             for (at, (scenario, runs)) in left.iter().zip(executions).enumerate().take(begun) {
+                let first = runs
+                    .first()
+                    .map(|(history, _)| history)
+                    .filter(|_| scenario.constructor > 0);
+                let unmade = first.filter(|run| run.entries.iter().all(|entry| entry.called.is_none()));
+                if let Some((_, message)) = unmade.and_then(History::panic) {
+                    result.failing_constructors.push((scenario.constructor, message.into()));
+                    continue;
+                }
                 let panic = self.panic(scenario, runs.iter().map(|(history, _)| history));
                 match panic.or(end.clone().filter(|_| at + 1 == begun)) {
                     Some(failure) => result.failures.push((scenario.clone(), failure)),
@@ -116,6 +125,14 @@ impl Searcher<'_> {
             left = &left[begun..];
         }
         Ok(result)
+    }
+
+    /// How the serial runs of a scenario fail, if they do.
+    pub fn serial_failure(&self, scenario: &Scenario) -> Option<String> {
+        match self.stage.serial(self.test).all(scenario) {
+            Some(runs) => self.panic(scenario, runs.iter()),
+            None => Some("a serial run crashes or does not end".into()),
+        }
     }
 
     /// Searches a scenario until a run shows a sign that `is_wanted`.
@@ -131,31 +148,13 @@ impl Searcher<'_> {
                 Some("it uses a handle that its thread cannot have, or does not release a guard".into());
             return Ok(result);
         }
-        let serial = stage.executor().serial_runs(self.test, scenario)?;
-        result.serial_failure = serial.as_ref().map_or_else(
-            || Some("a serial run crashes or does not end".into()),
-            |runs| self.panic(scenario, runs.iter()),
-        );
-        let Some(serial) = serial.filter(|_| result.serial_failure.is_none()) else {
-            return Ok(result);
-        };
-        // A serial run that panics beside a blocked call shows that some schedule does.
-        let overlapped = self.panic_in(scenario, serial.iter());
-        let patience = if overlapped.is_some() {
-            patience * KNOWN_FAILURE_FACTOR
-        } else {
-            patience
-        };
-        result.varying = varying_operations(scenario, &serial);
         let scenarios = std::slice::from_ref(scenario);
         let mut usual = detection::plan(Policy::Fifo).with_ending(Ending::after(0));
         (usual.values, usual.hang_yields) = (self.test.request(RUN, scenarios), usual.hang_yields / HANG_DIVISOR);
-        let lead = |signs: Vec<Sign>, plan: &Plan| {
-            signs.into_iter().find(|sign| is_wanted(sign)).map(|sign| Lead {
-                scenario: scenario.clone(),
-                plan: Some(plan.clone()),
-                sign,
-            })
+        let lead = |sign: Sign, plan: Option<&Plan>| Lead {
+            scenario: scenario.clone(),
+            plan: plan.cloned(),
+            sign,
         };
         let detect = |plan| Detection::run(stage.executor(), plan, Passes::ReadsFrom, &Examined::default());
         let first = detect(Schedule::first().apply(&usual))?;
@@ -169,7 +168,14 @@ impl Searcher<'_> {
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
-            result.lead = lead(signs.unwrap_or_else(|| Sign::of(stage, &detection)), &detection.plan);
+            let plan = Some(&detection.plan).filter(|_| search.runs() > 0);
+            for sign in signs.unwrap_or_else(|| Sign::of(stage, &detection)) {
+                if is_wanted(&sign) {
+                    result.lead.get_or_insert_with(|| lead(sign, plan));
+                } else if sign.is_minor() && !result.minor.iter().any(|known| known.sign.is_same(&sign)) {
+                    result.minor.push(lead(sign, plan));
+                }
+            }
             result.inconclusive += u32::from(detection.was_stopped() && !stage.stopped());
             is_unjudged |= run.records.generated.verdict == Some(Verdict::Unknown);
             let execution = run
@@ -184,14 +190,12 @@ impl Searcher<'_> {
             if has_news && result.lead.is_none() && detection.plan.extension.weak.is_none() && !run.records.ended_early
             {
                 let plan = Executor::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
-                result.lead = lead(Sign::of_listing(&stage.executor().run(&plan)?), &plan);
+                let wanted = Sign::of_listing(&stage.executor().run(&plan)?)
+                    .into_iter()
+                    .find(is_wanted);
+                result.lead = wanted.map(|sign| lead(sign, Some(&plan).filter(|_| search.runs() > 1)));
                 search.charge(cost);
             }
-            result
-                .lead
-                .iter_mut()
-                .filter(|_| search.runs() == 1)
-                .for_each(|lead| lead.plan = None);
             let goes_on = result.lead.is_none() && !detection.was_stopped() && !stage.stopped();
             (detection, signs) = match goes_on.then(|| search.next_run()).flatten() {
                 None => break,
@@ -206,17 +210,27 @@ impl Searcher<'_> {
                     let (detection, mut expansion) = scripted::run(stage.executor(), &scripted_plan, &job)?;
                     let signs = Sign::of(stage, &detection);
                     expansion.roles = scripted::new_roles(&detection.first, self.sites, &mut roles);
-                    expansion.has_failed = !signs.is_empty() || detection.was_stopped();
+                    expansion.has_failed = signs.iter().any(|sign| !sign.is_minor()) || detection.was_stopped();
                     search.expand(&job, &expansion, detection.first.records.log.as_ref());
                     (detection, Some(signs))
                 }
             };
         }
-        if is_unjudged && result.lead.is_none() {
-            result.serial_failure =
-                overlapped.or_else(|| Some("a serial run without a failed call panics or crashes".into()));
+        // A failure that needs no concurrency is the test's own.
+        let fails = result
+            .lead
+            .as_ref()
+            .is_some_and(|lead| matches!(lead.sign, Sign::Failure(_) | Sign::Misuse(_)));
+        if fails || is_unjudged && result.lead.is_none() {
+            let unexplained = || (!fails).then(|| "a serial run without a failed call panics or crashes".into());
+            result.serial_failure = self.serial_failure(scenario).or_else(unexplained);
+            result.lead.take_if(|_| result.serial_failure.is_some());
         }
-        search.charge((scenario.orders() + 1) * ORDER_COST);
+        let orders = match self.test.description.revision {
+            2.. => scenario.orders().min(search.runs()),
+            _ => scenario.orders() + 1,
+        };
+        search.charge(orders * ORDER_COST);
         result.searched = search.finish();
         result.searched.is_exhaustive &= result.inconclusive == 0;
         Ok(result)

@@ -226,3 +226,81 @@ TEST(Faulty, BrokenInvariant) {
         .invariant("small", [](auto& counter) { return counter < 2; })
         .run();
 }
+
+/// Items and permits are both counted.
+struct Count {
+    void add(bool wakes) {
+        std::lock_guard lock(mutex);
+        if (++value == 1 || wakes) changed.notify_one();
+    }
+
+    bool take() {
+        std::unique_lock lock(mutex);
+        changed.wait(lock, [&] { return value > 0 || is_closed; });
+        return value > 0 && value--;
+    }
+
+    void close() {
+        std::lock_guard lock(mutex);
+        is_closed = true;
+        changed.notify_one();
+    }
+
+    int value;
+    bool is_closed = false;
+    std::mutex mutex{};
+    std::condition_variable changed{};
+};
+
+TEST(Faulty, WakesOneWaiter) {
+    deadheat::Test([] { return Count{0}; }).op("take", &Count::take).op("close", &Count::close).run();
+}
+
+TEST(Faulty, TwoPermits) {
+    const auto acquire = [](Count& count) {
+        count.take();
+        return std::unique_ptr<Count, void (*)(Count*)>(&count, [](Count* own) { own->add(false); });
+    };
+    deadheat::Test([] { return Count{2}; }).guard("acquire", acquire, [](auto) {}).run();
+}
+
+/// Its size is not atomic. Without a limit, it also loses updates.
+struct Tally {
+    int add() {
+        ++started;
+        int old = finished;
+        if (has_limit) return finished++;
+        finished = old + 1;
+        return old;
+    }
+
+    bool has_limit;
+    std::atomic<int> started{0}, finished{0};
+};
+
+TEST(Faulty, TwoCauses) {
+    deadheat::Test([] { return Tally{true}; })
+        .constructor("unlimited", [] { return Tally{false}; })
+        .op("add", &Tally::add)
+        .op("is_busy", [](Tally& tally) { return tally.finished < tally.started ? 1 : 0; })
+        .run();
+}
+
+/// A thread's number is free again when the thread has ended.
+struct ThreadNumber {
+    ThreadNumber() {
+        while (is_used[value].exchange(true)) ++value;
+    }
+    ~ThreadNumber() { is_used[value] = false; }
+
+    static inline std::atomic<bool> is_used[16];
+    int value = 0;
+};
+
+TEST(Correct, ThreadNumbers) {
+    const auto bump = [](std::vector<std::atomic<int>>& counts) {
+        thread_local ThreadNumber number;
+        return ++counts[static_cast<std::size_t>(number.value)];
+    };
+    deadheat::Test([] { return std::vector<std::atomic<int>>(16); }).op("bump", bump).run();
+}

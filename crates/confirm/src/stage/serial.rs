@@ -1,0 +1,170 @@
+//! Makes and keeps the serial runs of scenarios.
+//!
+//! Each order is a run of its own, so that it begins in the same state as a concurrent run, and is made only when a history needs it.
+//! A test with an older copy of `deadheat-api` can only make all orders in one run.
+
+use super::scenarios::GeneratedTest;
+use super::{End, Executor, Run, RunError, Stage};
+use crate::outcome::Outcome;
+use deadheat_api::protocol::check::{SerialRuns, Specification, differences};
+use deadheat_api::protocol::history::History;
+use deadheat_api::protocol::scenario::Scenario;
+use deadheat_api::protocol::{ALIVE, HASTY, ORDER, SERIAL, TWICE, orders};
+use deadheat_wire::extension::Ending;
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::scenario::Values;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The most histories that are kept.
+const CAPACITY: usize = 20_000;
+
+#[derive(Debug, Default)]
+struct Kept {
+    /// The histories of each request; none if it crashes.
+    runs: HashMap<Values, Option<SerialRuns>>,
+    histories: usize,
+    /// The numbers of the tests and operations whose results were not compared.
+    varying: BTreeSet<(u32, usize)>,
+}
+
+/// What a stage knows of serial runs.
+#[derive(Debug, Default)]
+pub(super) struct Specifications(Mutex<Kept>);
+
+/// The serial runs of one test's scenarios.
+#[derive(Clone, Copy)]
+pub struct Serial<'a> {
+    stage: &'a Stage,
+    test: &'a GeneratedTest,
+}
+
+impl Stage {
+    /// See [`Serial`].
+    pub fn serial<'a>(&'a self, test: &'a GeneratedTest) -> Serial<'a> {
+        Serial { stage: self, test }
+    }
+}
+
+impl Executor<'_> {
+    /// A run under the default schedule with these values, which is not judged.
+    pub fn run_serially(self, values: Values) -> Result<Run, RunError> {
+        let plan = Plan {
+            values,
+            ..Plan::new(Mode::Schedule, Policy::Fifo)
+        };
+        let plan = self.given(&plan.with_ending(Ending::after(0)));
+        match self.after_start_up(&plan, super::Begin::Anywhere)? {
+            Some(run) => {
+                self.runs.fetch_add(1, Relaxed);
+                Ok(run)
+            }
+            None => self.start(Some(&plan)),
+        }
+    }
+}
+
+fn numbers(list: &[usize]) -> String {
+    Vec::from_iter(list.iter().map(usize::to_string)).join(" ")
+}
+
+impl Serial<'_> {
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.stage
+            .specifications
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn has_single_runs(&self) -> bool {
+        self.test.description.revision >= 2
+    }
+
+    /// The histories of one request; none if it crashes or is stopped.
+    fn request(&self, mode: &str, scenario: &Scenario) -> Option<SerialRuns> {
+        let scenarios = std::slice::from_ref(scenario);
+        let request = self.test.request(mode, scenarios);
+        if let Some(runs) = self.kept().runs.get(&request) {
+            return runs.clone();
+        }
+        let run = self.stage.executor().run_serially(request.clone()).ok()?;
+        // Workers may make them twice, so they do not count.
+        self.stage.runs.fetch_sub(1, Relaxed);
+        let executions = run.records.generated.executions(scenarios).into_iter().flatten();
+        let runs = SerialRuns::from_iter(executions.map(|(history, _)| history));
+        let count = runs.len();
+        let runs = (matches!(run.end, End::Exit(_)) && run.records.lost == 0).then_some(runs);
+        if !Outcome::of(&run).inconclusive() {
+            let mut kept = self.kept();
+            if kept.histories >= CAPACITY {
+                (kept.runs, kept.histories) = Default::default();
+            }
+            kept.histories += count.max(1);
+            kept.runs.insert(request, runs.clone());
+        }
+        runs
+    }
+
+    fn in_order(&self, scenario: &Scenario, order: &[usize], variant: &str) -> Option<SerialRuns> {
+        self.request(format!("{ORDER} {} {variant}", numbers(order)).trim_end(), scenario)
+    }
+
+    /// The runs in every order, and the first again. None if one crashes or is stopped.
+    pub fn all(mut self, scenario: &Scenario) -> Option<SerialRuns> {
+        if !self.has_single_runs() {
+            return self
+                .request(SERIAL, scenario)
+                .filter(|runs| runs.len() as u64 == scenario.orders() + 1);
+        }
+        let all = orders::all(scenario).into_iter().chain([orders::first(scenario)]);
+        all.map(|order| self.run(scenario, &order, &[])).collect()
+    }
+
+    /// The operations whose results had to be left out of a comparison so far.
+    pub fn uncompared(&self) -> Vec<usize> {
+        let kept = self.kept();
+        let own = kept.varying.iter().filter(|(test, _)| *test == self.test.number);
+        own.map(|(_, operation)| *operation).collect()
+    }
+
+    /// The results that differ in a repetition, or if the threads stay alive.
+    fn varying_in_single_runs(mut self, scenario: &Scenario) -> Vec<usize> {
+        let (first, mut varying) = (orders::first(scenario), Vec::new());
+        if let Some([one, other]) = self.in_order(scenario, &first, TWICE).as_deref() {
+            varying.extend(differences(scenario, one, other));
+        }
+        for order in [first, orders::last(scenario)] {
+            let alive = self.in_order(scenario, &order, ALIVE);
+            if let (Some(one), Some([other])) = (self.run(scenario, &order, &[]), alive.as_deref()) {
+                varying.extend(differences(scenario, &one, other));
+            }
+        }
+        varying
+    }
+}
+
+impl Specification for Serial<'_> {
+    fn run(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History> {
+        let variant = if hasty.is_empty() {
+            String::new()
+        } else {
+            format!("{HASTY} {}", numbers(hasty))
+        };
+        match self.has_single_runs() {
+            true => self.in_order(scenario, order, &variant)?.first().cloned(),
+            false => (|scenario: &Scenario| self.all(scenario)).run(scenario, order, hasty),
+        }
+    }
+
+    fn varying(&mut self, scenario: &Scenario) -> Vec<usize> {
+        let varying = match self.has_single_runs() {
+            true => self.varying_in_single_runs(scenario),
+            false => (|scenario: &Scenario| self.all(scenario)).varying(scenario),
+        };
+        let numbered = varying.iter().map(|operation| (self.test.number, *operation));
+        self.kept().varying.extend(numbered);
+        varying
+    }
+}

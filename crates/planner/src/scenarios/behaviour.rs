@@ -1,0 +1,76 @@
+//! What serial runs have shown of each operation. Runs are spent on those that change the shared state.
+
+use super::pairs::Probe;
+use deadheat_api::protocol::description::{Description, Domain, Operation};
+use deadheat_api::protocol::generate::steps;
+use deadheat_api::protocol::history::{History, Outcome};
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, Default)]
+struct Behaviour {
+    /// Up to two different results.
+    results: BTreeSet<String>,
+    blocks: bool,
+    has_effect: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Behaviours(Vec<Behaviour>);
+
+impl Behaviours {
+    pub fn new(test: &Description) -> Behaviours {
+        let of = |operation: &Operation| Behaviour {
+            has_effect: operation.consumes
+                || operation.produces.is_some()
+                || operation.arguments.contains(&Domain::Unique),
+            ..Behaviour::default()
+        };
+        Behaviours(test.operations.iter().map(of).collect())
+    }
+
+    /// Whether it takes or makes something, has no result, has blocked, or has changed the result of another call.
+    pub fn has_effect(&self, operation: usize) -> bool {
+        self.0[operation].has_effect
+    }
+
+    pub fn blocks(&self, operation: usize) -> bool {
+        self.0[operation].blocks
+    }
+
+    pub fn has_several_results(&self, operation: usize) -> bool {
+        self.0[operation].results.len() > 1
+    }
+
+    pub fn observe(&mut self, probe: &Probe, test: &Description) {
+        let (scenario, calls) = (&probe.scenario, Vec::from_iter(probe.scenario.calls()));
+        for (history, _) in &probe.runs {
+            for (at, ((_, call), entry)) in calls.iter().zip(&history.entries).enumerate() {
+                let behaviour = &mut self.0[call.operation];
+                behaviour.blocks |= entry.outcome == Outcome::Pending;
+                let Outcome::Returned(result) = &entry.outcome else {
+                    behaviour.has_effect |= behaviour.blocks;
+                    continue;
+                };
+                let is_repeated = calls.get(at + 1) == Some(&calls[at]);
+                behaviour.has_effect |=
+                    result == "()" || is_repeated && history.entries[at + 1].outcome != entry.outcome;
+                if behaviour.results.len() < 2 {
+                    behaviour.results.insert(result.clone());
+                }
+            }
+        }
+        let ([(first, _), (last, _)], [_, _]) = (&probe.runs[..], scenario.threads()) else {
+            return;
+        };
+        for (part, other) in [(1, 2), (2, 1)]
+            .into_iter()
+            .filter(|(part, _)| steps(&scenario.parts[*part], test) == 1)
+        {
+            let outcomes = |run: &History| {
+                let entries = &run.entries[scenario.start_of(other)..scenario.start_of(other + 1)];
+                Vec::from_iter(entries.iter().map(|entry| entry.outcome.clone()))
+            };
+            self.0[scenario.parts[part][0].operation].has_effect |= outcomes(first) != outcomes(last);
+        }
+    }
+}
