@@ -3,10 +3,14 @@
 use crate::catalog::Catalog;
 use crate::constructor::CAPACITY;
 use crate::instance::{Instance, Method};
-use crate::signature::{Bound, Receiver, Type, is_standard};
+use crate::signature::{Bound, Function, Receiver, Type, has_word, is_standard};
 
 /// The longest tuple that is an `Argument`.
 const MAX_VARIABLES: usize = 4;
+/// A `usize` with one of these words in its name counts from 0, whereas the integers of a scenario begin at 1.
+const INDEX_WORDS: &[&str] = &["i", "id", "idx", "index", "key", "pos", "position", "slot"];
+/// A time limits how long a call waits if its name, or that of the method, has one of these words.
+const TIMEOUT_WORDS: &[&str] = &["timeout", "deadline", "wait", "for", "until"];
 
 pub struct Filler<'a> {
     catalog: &'a Catalog<'a>,
@@ -14,6 +18,24 @@ pub struct Filler<'a> {
     receiver: Option<(&'a str, &'a [Method])>,
     /// The names and types of the values that a scenario provides.
     variables: Vec<(String, String)>,
+}
+
+/// Whether an argument is a duration or an instant. The locks of `lock_api` take these as associated types.
+pub fn is_time(name: &str, input: &Type) -> bool {
+    matches!(input.standard(), Some(("Duration" | "Instant", _))) || (name == "timeout" && *input == Type::Other)
+}
+
+/// A short limit for a wait. Other times, such as the lifetime of a cache's entry, would change the results of later calls.
+fn timeout(function: &Function, name: &str, input: &Type) -> Result<&'static str, &'static str> {
+    if !function.has_word(TIMEOUT_WORDS) && !has_word(name, TIMEOUT_WORDS) {
+        return Err("its result depends on the time");
+    }
+    let is_instant = input.name() == "Instant" || (*input == Type::Other && function.has_word(&["until", "deadline"]));
+    Ok(if is_instant {
+        "std::time::Instant::now() + TIMEOUT"
+    } else {
+        "TIMEOUT"
+    })
 }
 
 impl<'a> Filler<'a> {
@@ -42,24 +64,26 @@ impl<'a> Filler<'a> {
         }
     }
 
-    /// The arguments, separated by commas; or the reason why there are none.
-    pub fn fill_all(&mut self, inputs: &[(String, Type)]) -> Result<String, String> {
+    /// The arguments of a method, separated by commas; or the reason why there are none.
+    pub fn fill_method(&mut self, function: &Function) -> Result<String, String> {
         let mut arguments = Vec::new();
-        for (name, input) in inputs {
-            let is_time = matches!(input.standard(), Some(("Duration" | "Instant", _)))
-                || (name == "timeout" && *input == Type::Other);
-            if is_time && self.receiver.is_some() {
-                return Err("its result depends on the time".into());
-            }
-            arguments.push(
-                self.fill(name, input)
-                    .ok_or_else(|| format!("no value is known for `{name}`"))?,
-            );
+        for (name, input) in function.arguments() {
+            arguments.push(match input {
+                _ if is_time(name, input) => timeout(function, name, input)?.into(),
+                _ if *input == Type::size() && has_word(name, INDEX_WORDS) => self.fill_one(name, input)? + " - 1",
+                _ => self.fill_one(name, input)?,
+            });
         }
         match self.variables.len() > MAX_VARIABLES {
             true => Err(format!("it needs more than {MAX_VARIABLES} values")),
             false => Ok(arguments.join(", ")),
         }
+    }
+
+    /// One argument, or the reason why there is none.
+    pub fn fill_one(&mut self, name: &str, input: &Type) -> Result<String, String> {
+        self.fill(name, input)
+            .ok_or_else(|| format!("no value is known for `{name}`"))
     }
 
     fn value(&mut self, name: &str, of_type: &str, constant: &str) -> String {

@@ -1,11 +1,11 @@
 //! Chooses generic arguments, and finds the expressions that make the type.
 
 use crate::argument::Filler;
-use crate::catalog::{Catalog, Export};
+use crate::catalog::Catalog;
 use crate::instance::Instance;
 use crate::lookup::Subject;
 use crate::rustdoc::{Definition, Item};
-use crate::signature::{Bindings, Function, KEY_TRAITS, NOT_VALUES, Parameter, Type};
+use crate::signature::{Bindings, Function, KEY_TRAITS, Key, NOT_VALUES, Parameter, Type, has_word};
 
 /// Small enough for a scenario to fill a structure.
 pub const CAPACITY: &str = "2";
@@ -27,11 +27,61 @@ const PAYLOAD_TRAITS: &[&str] = &[
 /// The names of functions, the best first. A bounded channel has more states than an unbounded one.
 const PREFERRED: &[&str] = &["new", "bounded", "channel", "unbounded", "default", "with_capacity"];
 
-pub struct Constructor<'a> {
-    pub expression: String,
+/// A `usize` with one of these words in its name is a capacity.
+const CAPACITY_WORDS: &[&str] = &["bound", "buffer", "cap", "capacity", "len", "limit", "permits", "size"];
+
+/// A function that makes the type, or a pair of handles.
+#[derive(Clone)]
+pub struct Constructor {
+    pub name: String,
+    /// The type of which it is an associated function.
+    pub owner: Option<Key>,
+    /// The function's path, with generic arguments.
+    pub callee: String,
+    /// The arguments, or the reason why the function cannot be called.
+    pub arguments: Result<Vec<String>, String>,
+    /// The index of the argument that is a capacity.
+    pub capacity: Option<usize>,
+    /// Whether it returns an `Option` or a `Result`.
+    pub is_fallible: bool,
+    /// The `Arc` or `Box` around the output.
+    pub pointer: Option<String>,
     /// The type to test, or a tuple of two handles.
     pub output: Type,
-    pub exports: &'a [Export],
+    /// The type that was chosen for values: a payload or a number.
+    pub value: Type,
+    /// The lowest is the best. A function without a rank makes a pair of other types, and is only named in a comment.
+    rank: Option<[usize; 3]>,
+}
+
+impl Constructor {
+    pub fn is_pair(&self) -> bool {
+        matches!(self.output, Type::Tuple(_))
+    }
+
+    /// The call with this capacity, or the reason why there is none.
+    pub fn call(&self, capacity: &str) -> Result<String, String> {
+        let mut arguments = self.arguments.clone()?;
+        if let Some(index) = self.capacity {
+            arguments[index] = capacity.into();
+        }
+        let suffix = if self.is_fallible { ".unwrap()" } else { "" };
+        Ok(format!("{}({}){suffix}", self.callee, arguments.join(", ")))
+    }
+}
+
+fn capacity_index(function: &Function) -> Option<usize> {
+    let is_sized = function.inputs.len() == 1 && function.has_word(&["bounded", "capacity", "channel"]);
+    let is_capacity =
+        |(name, input): &(String, Type)| *input == Type::size() && (is_sized || has_word(name, CAPACITY_WORDS));
+    function.inputs.iter().position(is_capacity)
+}
+
+/// The preferred names come first, and then those that contain one, such as `bounded_async`.
+fn name_rank(function: &Function) -> usize {
+    let exact = PREFERRED.iter().map(|name| *name == function.name);
+    let partial = PREFERRED.iter().map(|name| function.has_word(&[name]));
+    exact.chain(partial).take_while(|matches| !matches).count()
 }
 
 /// `value` where the bounds allow it, `u8` for keys. Parameters with defaults are left to them.
@@ -100,8 +150,7 @@ struct Search<'a, 'b> {
     subject: &'a Subject,
     /// The subject with aliases resolved.
     wanted: Type,
-    /// Each with its rank; the lowest is the best.
-    found: Vec<([usize; 3], Constructor<'a>)>,
+    found: Vec<Constructor>,
 }
 
 impl Search<'_, '_> {
@@ -110,44 +159,54 @@ impl Search<'_, '_> {
         matches!((resolved, &self.wanted), (Some(Type::Named(key, _)), Type::Named(wanted, _)) if key == *wanted)
     }
 
-    fn consider(&mut self, callee: String, function: &Function, is_own: bool) {
-        let (mut output, mut suffix) = (&function.output, "");
+    fn arguments(&self, function: &Function) -> Result<Vec<String>, String> {
+        let mut filler = Filler::constants(self.catalog);
+        match function {
+            _ if function.is_unsafe => Err("it is unsafe".into()),
+            _ if function.is_deprecated => Err("it is deprecated".into()),
+            _ if function.is_async => Err("a constructor cannot be async".into()),
+            _ => function
+                .inputs
+                .iter()
+                .map(|(name, input)| filler.fill_one(name, input))
+                .collect(),
+        }
+    }
+
+    fn consider(&mut self, callee: String, function: &Function, value: &Type, owner: Option<Key>, is_own: bool) {
+        let (mut output, mut is_fallible, mut pointer) = (&function.output, false, None);
         if let Type::Named(_, arguments) = output
             && let ("Option" | "Result", [inner, ..]) = (output.name(), &arguments[..])
         {
-            (output, suffix) = (inner, ".unwrap()");
+            (output, is_fallible) = (inner, true);
         }
-        if let Some(("Arc" | "Box", [inner, ..])) = output.standard() {
-            output = inner;
+        if let Some((name @ ("Arc" | "Box"), [inner, ..])) = output.standard() {
+            (output, pointer) = (inner, Some(name.into()));
         }
+        if function.receiver().is_some() {
+            return;
+        }
+        let is_handle = |end: &Type| matches!(end, Type::Named(..)) && end.standard().is_none();
         let class = match output {
-            Type::Tuple(ends) if ends.len() == 2 && ends.iter().any(|end| self.is_wanted(end)) => usize::from(is_own),
-            Type::Tuple(ends) if ends.len() == 2 && is_own => 2,
-            _ if self.is_wanted(output) => {
-                if is_own {
-                    1
-                } else {
-                    3
-                }
-            }
+            Type::Tuple(ends) if ends.len() != 2 => return,
+            Type::Tuple(ends) if ends.iter().any(|end| self.is_wanted(end)) => Some(usize::from(is_own)),
+            Type::Tuple(_) if is_own => Some(2),
+            Type::Tuple(ends) if ends.iter().all(is_handle) => None,
+            _ if self.is_wanted(output) => Some(if is_own { 1 } else { 3 }),
             _ => return,
         };
-        if function.is_unsafe || function.is_async || function.receiver().is_some() {
-            return;
-        }
-        let Ok(arguments) = Filler::constants(self.catalog).fill_all(&function.inputs) else {
-            return;
-        };
-        let name = PREFERRED
-            .iter()
-            .position(|name| *name == function.name)
-            .unwrap_or(PREFERRED.len());
-        let constructor = Constructor {
-            expression: format!("{callee}({arguments}){suffix}"),
+        self.found.push(Constructor {
+            name: function.name.clone(),
+            owner,
+            callee,
+            arguments: self.arguments(function),
+            capacity: capacity_index(function),
+            is_fallible,
+            pointer,
             output: output.clone(),
-            exports: &self.subject.exports,
-        };
-        self.found.push(([class, name, function.inputs.len()], constructor));
+            value: value.clone(),
+            rank: class.map(|class| [class, name_rank(function), function.inputs.len()]),
+        });
     }
 
     fn consider_all(&mut self, value: &Type) {
@@ -163,14 +222,20 @@ impl Search<'_, '_> {
                     let arguments = choose(&function.parameters, value);
                     let names = function.parameters.iter().map(|parameter| parameter.name.clone());
                     let bindings: Bindings = names.zip(arguments.iter().cloned()).collect();
-                    self.consider(path + &turbofish(&arguments), &function.instantiate(&bindings), false);
+                    self.consider(
+                        path + &turbofish(&arguments),
+                        &function.instantiate(&bindings),
+                        value,
+                        None,
+                        false,
+                    );
                 }
                 Some(Item::Type(definition)) => {
                     let is_own = export.key == self.subject.key;
                     if is_own || definition.alias_of.is_none() {
                         let arguments = choose(&bounded_parameters(definition), value);
                         let owner = path + &turbofish(&arguments);
-                        self.consider_type(&owner, &Type::Named(export.key.clone(), arguments), is_own);
+                        self.consider_type(&owner, &Type::Named(export.key.clone(), arguments), value, is_own);
                     }
                 }
                 _ => {}
@@ -178,7 +243,7 @@ impl Search<'_, '_> {
         }
     }
 
-    fn consider_type(&mut self, owner: &str, named: &Type, is_own: bool) {
+    fn consider_type(&mut self, owner: &str, named: &Type, value: &Type, is_own: bool) {
         let Some(instance) = Instance::of(self.catalog, named) else {
             return;
         };
@@ -192,6 +257,8 @@ impl Search<'_, '_> {
                     self.consider(
                         format!("{owner}::{}", function.name),
                         &function.instantiate(&bindings),
+                        value,
+                        instance.key(),
                         is_own,
                     );
                 }
@@ -200,8 +267,8 @@ impl Search<'_, '_> {
     }
 }
 
-/// The best first. Each is followed by its variant with numbers in the place of payloads.
-pub fn candidates<'a>(catalog: &Catalog, subject: &'a Subject) -> Vec<Constructor<'a>> {
+/// All constructors, the best first. Each is there twice: with payloads, and later with numbers in their place.
+pub fn all(catalog: &Catalog, subject: &Subject) -> Vec<Constructor> {
     let Some(instance) = Instance::of(catalog, &Type::Named(subject.key.clone(), Vec::new())) else {
         return Vec::new();
     };
@@ -213,10 +280,30 @@ pub fn candidates<'a>(catalog: &Catalog, subject: &'a Subject) -> Vec<Constructo
     };
     search.consider_all(&Type::Payload);
     search.consider_all(&Type::byte());
-    search.found.sort_by_key(|(rank, _)| *rank);
+    search
+        .found
+        .sort_by_key(|constructor| constructor.rank.unwrap_or([usize::MAX; 3]));
+    search.found
+}
+
+/// Those with which a test can begin, each with its call.
+pub fn candidates(all: &[Constructor]) -> Vec<(&Constructor, String)> {
     let mut seen = std::collections::HashSet::new();
-    let found = search.found.into_iter().map(|(_, constructor)| constructor);
-    found
-        .filter(|constructor| seen.insert(constructor.expression.clone()))
+    all.iter()
+        .filter(|constructor| constructor.rank.is_some())
+        .filter_map(|constructor| Some((constructor, constructor.call(CAPACITY).ok()?)))
+        .filter(|(_, call)| seen.insert(call.clone()))
+        .collect()
+}
+
+/// The other constructors that the test should use or name. A pair of other types counts only beside a pair from the same module.
+pub fn others<'a>(all: &'a [Constructor], first: &Constructor) -> Vec<&'a Constructor> {
+    let parent = |constructor: &Constructor| {
+        let end = constructor.callee.rfind(&format!("::{}", constructor.name))?;
+        Some(constructor.callee[..end].to_owned())
+    };
+    let is_related = |other: &Constructor| other.rank.is_some() || (first.is_pair() && parent(other) == parent(first));
+    all.iter()
+        .filter(|other| other.value == first.value && other.callee != first.callee && is_related(other))
         .collect()
 }

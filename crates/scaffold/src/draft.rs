@@ -1,7 +1,9 @@
 //! The text of a test, with the candidates for each line that the compiler has not rejected yet.
 
 use crate::cargo::CompileError;
-use std::collections::{BTreeMap, VecDeque};
+use crate::omission::Object;
+use crate::signature::Key;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const SORTED: &str = "
 /// The items in an order that does not depend on hashes or addresses.
@@ -12,6 +14,14 @@ fn sorted(items: impl Iterator<Item = impl std::fmt::Debug>) -> Vec<String> {
 }
 ";
 
+const TIMEOUT: &str = "
+/// How long a call with a timeout or a deadline waits.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1);
+";
+
+/// A comment with a list of names is continued on a new line beyond this many characters.
+const COMMENT_WIDTH: usize = 100;
+
 pub struct Draft {
     /// The name of the test function.
     pub name: String,
@@ -20,6 +30,8 @@ pub struct Draft {
     pub api: String,
     /// The call that begins the test.
     pub head: String,
+    /// The type whose methods are the outermost entries.
+    pub shared: Option<Key>,
     pub entries: Vec<Entry>,
 }
 
@@ -29,6 +41,8 @@ enum Form {
     Group {
         opening: String,
         variable: String,
+        /// The type whose methods are the entries.
+        of_type: Option<Key>,
         entries: Vec<Entry>,
     },
 }
@@ -44,6 +58,9 @@ pub struct Entry {
     attempt: Option<String>,
     /// A line that refers to the operation, and so is left out with it.
     exemption: Option<String>,
+    /// The objects that the call returns. A comment names their methods, unless a group lists them.
+    returned: Vec<Object>,
+    is_constructor: bool,
 }
 
 impl Entry {
@@ -54,6 +71,8 @@ impl Entry {
             reason: None,
             attempt: None,
             exemption: None,
+            returned: Vec::new(),
+            is_constructor: false,
         }
     }
 
@@ -61,10 +80,18 @@ impl Entry {
         Entry::new(name, candidates.into_iter().map(Form::Line).collect())
     }
 
-    pub fn group(name: &str, opening: String, variable: &str, entries: Vec<Entry>) -> Entry {
+    pub fn constructor(name: &str, function: &str) -> Entry {
+        Entry {
+            is_constructor: true,
+            ..Entry::line(name, vec![format!(".constructor({name:?}, {function})")])
+        }
+    }
+
+    pub fn group(name: &str, opening: String, variable: &str, of_type: Option<Key>, entries: Vec<Entry>) -> Entry {
         let group = Form::Group {
             opening,
             variable: variable.into(),
+            of_type,
             entries,
         };
         Entry::new(name, [group].into())
@@ -79,6 +106,11 @@ impl Entry {
 
     pub fn followed_by(mut self, exemption: String) -> Entry {
         self.exemption = Some(exemption);
+        self
+    }
+
+    pub fn returning(mut self, objects: Vec<Object>) -> Entry {
+        self.returned = objects;
         self
     }
 
@@ -121,6 +153,21 @@ impl Rendered {
         self.positions.push(position.into());
     }
 
+    fn push_names(&mut self, indent: usize, heading: &str, names: &[impl AsRef<str>], position: &[usize]) {
+        let mut line = format!("// {heading}:");
+        for (index, name) in names.iter().map(AsRef::as_ref).enumerate() {
+            if index > 0 {
+                line.push(',');
+                if line.len() + name.len() > COMMENT_WIDTH {
+                    self.push(indent, &line, position);
+                    line = "//    ".into();
+                }
+            }
+            line = format!("{line} {name}");
+        }
+        self.push(indent, &line, position);
+    }
+
     fn push_entries(&mut self, entries: &[Entry], parent: &[usize]) {
         let indent = 2 + 2 * parent.len();
         let mut left_out = BTreeMap::<_, Vec<_>>::new();
@@ -135,13 +182,7 @@ impl Rendered {
         }
         let comments = |rendered: &mut Rendered| {
             for (reason, names) in &left_out {
-                for names in names.chunks(4) {
-                    rendered.push(
-                        indent,
-                        &format!("// Left out, as {reason}: {}", names.join(", ")),
-                        parent,
-                    );
-                }
+                rendered.push_names(indent, &format!("Left out, as {reason}"), names, parent);
             }
             for entry in entries.iter().filter(|entry| entry.forms.is_empty()) {
                 if let (Some(reason), Some(attempt)) = (&entry.reason, &entry.attempt) {
@@ -163,6 +204,7 @@ impl Rendered {
                     opening,
                     variable,
                     entries,
+                    ..
                 }) => {
                     self.push(indent, &format!("{opening}|{variable}| {{"), &position);
                     self.push(indent + 1, variable, &position);
@@ -183,7 +225,7 @@ impl Rendered {
 fn counts(entries: &[Entry], is_end: bool) -> (usize, usize) {
     let count = |entry: &Entry| match entry.forms.front() {
         None => (0, 1),
-        Some(Form::Line(_)) => (1, 0),
+        Some(Form::Line(_)) => (usize::from(!entry.is_constructor), 0),
         Some(Form::Group { entries, .. }) => {
             let (operations, left_out) = counts(entries, false);
             (operations + usize::from(!is_end), left_out)
@@ -195,11 +237,33 @@ fn counts(entries: &[Entry], is_end: bool) -> (usize, usize) {
         .fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1))
 }
 
+/// Collects the objects that the entries in use return, and the types whose methods they list.
+fn collect_objects<'a>(entries: &'a [Entry], returned: &mut Vec<&'a Object>, listed: &mut BTreeSet<&'a Key>) {
+    for entry in entries.iter().filter(|entry| !entry.forms.is_empty()) {
+        returned.extend(&entry.returned);
+        if let Some(Form::Group { of_type, entries, .. }) = entry.forms.front() {
+            listed.extend(of_type);
+            collect_objects(entries, returned, listed);
+        }
+    }
+}
+
 impl Draft {
+    /// The objects that operations return, and whose methods no group lists. Each is there once.
+    fn unlisted_objects(&self) -> Vec<&Object> {
+        let (mut returned, mut listed) = (Vec::new(), self.shared.iter().collect());
+        collect_objects(&self.entries, &mut returned, &mut listed);
+        returned.retain(|object| listed.insert(&object.key));
+        returned
+    }
+
     pub fn render(&self) -> Rendered {
         let mut body = Rendered::default();
         body.push(1, &self.head, &[]);
         body.push_entries(&self.entries, &[]);
+        for Object { name, methods, .. } in self.unlisted_objects() {
+            body.push_names(2, &format!("Not called on a returned `{name}`"), methods, &[]);
+        }
         body.push(2, ".run();", &[]);
         let uses = |word| {
             body.text
@@ -219,7 +283,10 @@ impl Draft {
              #[test]\n\
              fn {name}_operations() {{\n"
         );
-        let footer = if uses("sorted(") { SORTED } else { "" };
+        let definitions = [("TIMEOUT", TIMEOUT), ("sorted(", SORTED)].into_iter();
+        let footer: String = definitions
+            .filter_map(|(word, text)| uses(word).then_some(text))
+            .collect();
         let mut positions = vec![Vec::new(); header.lines().count()];
         let text = format!("{header}{}}}\n{footer}", body.text);
         positions.extend(body.positions);

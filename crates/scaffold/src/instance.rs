@@ -40,6 +40,14 @@ impl Instance {
         Instance::of(catalog, &full).or(Some(Instance { full, item }))
     }
 
+    /// The path at which the type is defined.
+    pub fn key(&self) -> Option<Key> {
+        match &self.full {
+            Type::Named(key, _) => Some(key.clone()),
+            _ => None,
+        }
+    }
+
     pub fn definition(&self) -> &Definition {
         match &*self.item {
             Item::Type(definition) => definition,

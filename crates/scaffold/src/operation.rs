@@ -1,12 +1,14 @@
 //! Decides what kind of operation each method is, and writes its candidate lines.
 
-use crate::argument::Filler;
+use crate::argument::{Filler, is_time};
 use crate::catalog::{Catalog, Export};
 use crate::constructor::Constructor;
-use crate::draft::{Draft, Entry, snake_case};
+use crate::draft::{Entry, snake_case};
+use crate::guard::{self, is_guard};
 use crate::instance::{Instance, Method};
-use crate::result::{comparable, future_output, is_plain, iterator_item};
-use crate::signature::{Function, Key, Receiver, Type};
+use crate::omission;
+use crate::result::{comparable, future_output, iterator_item, shows_value};
+use crate::signature::{Function, Receiver, Type};
 
 /// Methods with these words in their names are about memory or configuration, and differ between equivalent runs.
 const TUNING: &[&str] = &[
@@ -15,18 +17,54 @@ const TUNING: &[&str] = &[
 
 /// Who has the receiver.
 #[derive(Clone, Copy, PartialEq)]
-enum Role {
+pub enum Role {
     /// All threads.
     Shared,
     /// One thread, from the constructor.
     End,
     /// One thread, from a method.
     Derived,
+    /// One thread, which has borrowed it from another receiver.
+    Guard,
 }
 
-struct Writer<'a> {
-    catalog: &'a Catalog<'a>,
-    exports: &'a [Export],
+pub struct Writer<'a> {
+    pub catalog: &'a Catalog<'a>,
+    pub exports: &'a [Export],
+    /// These have lines or comments of their own.
+    pub constructors: Vec<&'a Constructor>,
+}
+
+/// A call of a method, in the closure of an operation.
+struct Call<'a> {
+    function: &'a Function,
+    receiver: &'a str,
+    expression: String,
+    /// The closure's second parameter, if it has one.
+    pattern: Option<String>,
+}
+
+impl Call<'_> {
+    /// The text before the closure's body. `kind` is the method of the builder.
+    fn opening(&self, kind: &str, label: &str) -> String {
+        let receiver = self.receiver;
+        match &self.pattern {
+            None => format!(".{kind}({label:?}, |{receiver}| "),
+            Some(pattern) => format!(".{kind}_with({label:?}, |{receiver}, {pattern}| "),
+        }
+    }
+
+    fn lines(&self, kind: &str, bodies: impl IntoIterator<Item = String>) -> Entry {
+        let name = &self.function.name;
+        let lines = bodies
+            .into_iter()
+            .map(|body| format!("{}{body})", self.opening(kind, name)));
+        Entry::line(name, lines.collect())
+    }
+
+    fn consumes(&self) -> bool {
+        self.function.receiver() == Some(Receiver::Owned)
+    }
 }
 
 /// The receiver whose methods are being listed.
@@ -38,7 +76,7 @@ struct Owner<'a> {
 }
 
 /// The last word of a type's name: `queue` for `ArrayQueue`.
-fn variable(of_type: &Type) -> String {
+pub fn variable(of_type: &Type) -> String {
     let name = snake_case(of_type.name());
     match name.rsplit('_').next() {
         Some(word) if word.len() > 3 && !KEYWORDS.contains(&word) => word.into(),
@@ -55,66 +93,26 @@ const KEYWORDS: &[&str] = &[
     "current",
 ];
 
-/// Lists the operations of what `constructor` makes.
-pub fn draft(catalog: &Catalog, constructor: &Constructor, name: &str, type_path: &str, api: &str) -> Draft {
-    let writer = Writer {
-        catalog,
-        exports: constructor.exports,
-    };
-    let expression = &constructor.expression;
-    let (head, entries) = match &constructor.output {
-        Type::Tuple(ends) => {
-            let mut names = [variable(&ends[0]), variable(&ends[1])];
-            if names[0] == names[1] {
-                names = ["first".into(), "second".into()];
-            }
-            let entries = ["first", "second"].into_iter().zip(ends).zip(&names);
-            let entries = entries.map(|((position, end), name)| writer.end(position, name, end));
-            (format!("Test::pair({})", thunk(expression)), entries.collect())
-        }
-        object if Instance::of(catalog, object).is_some_and(|instance| instance.implements("Sync")) => (
-            format!("Test::new({})", thunk(expression)),
-            writer.entries(&variable(object), object, Role::Shared),
-        ),
-        // It is not `Sync`, so one thread owns it. The others can have its clones, or handles that it makes.
-        object => (
-            format!("Test::pair(|| ({expression}, ()))"),
-            vec![writer.end("first", &variable(object), object)],
-        ),
-    };
-    Draft {
-        name: name.into(),
-        type_path: type_path.into(),
-        api: api.into(),
-        head,
-        entries,
-    }
-}
-
-/// A function that evaluates `expression`, in the form that clippy accepts.
-fn thunk(expression: &str) -> String {
-    match expression.strip_suffix("()") {
-        Some(function) if !function.contains('(') => function.into(),
-        _ => format!("|| {expression}"),
-    }
-}
-
 impl Writer<'_> {
-    fn end(&self, position: &str, name: &str, end: &Type) -> Entry {
-        Entry::group(
-            name,
-            format!(".{position}({name:?}, "),
-            name,
-            self.entries(name, end, Role::End),
-        )
+    /// The group that lists the methods of `of_type`. The call `opening` lacks only its last argument.
+    pub fn group(&self, label: &str, opening: String, name: &str, of_type: &Type, entries: Vec<Entry>) -> Entry {
+        let key = Instance::of(self.catalog, of_type).and_then(|instance| instance.key());
+        Entry::group(label, opening, name, key, entries)
     }
 
-    fn entries(&self, name: &str, of_type: &Type, role: Role) -> Vec<Entry> {
+    /// An operation or a comment for each public method of a type.
+    pub fn entries(&self, name: &str, of_type: &Type, role: Role) -> Vec<Entry> {
+        self.entries_beside(name, of_type, role, &[])
+    }
+
+    /// The same for a handle whose state is also reported by `observers`, which are methods of another handle.
+    fn entries_beside(&self, name: &str, of_type: &Type, role: Role, observers: &[&str]) -> Vec<Entry> {
         let Some(instance) = Instance::of(self.catalog, of_type) else {
             return Vec::new();
         };
         let (methods, mut entries) = (instance.methods(self.catalog), Vec::new());
-        if role != Role::Shared && instance.implements("Clone") {
+        let is_handle = matches!(role, Role::End | Role::Derived);
+        if is_handle && instance.implements("Clone") {
             entries.push(Entry::line("clone", vec![".cloneable()".into()]));
         }
         let owner = Owner {
@@ -123,107 +121,153 @@ impl Writer<'_> {
             instance: &instance,
             methods: &methods,
         };
-        for method in methods.iter().filter(|method| self.is_public(method)) {
-            let entry = self.entry(&owner, method);
-            entries.push(entry.unwrap_or_else(|reason| Entry::left_out(&method.function.name, reason)));
+        for method in &methods {
+            let function = &method.function;
+            if self.is_constructor(&instance, function) {
+                continue;
+            }
+            let listed = match observers.contains(&&*function.name) {
+                true => Err("the original handle has it too".into()),
+                false => self.method_entries(&owner, method),
+            };
+            let output = self.awaited(function).unwrap_or_else(|| function.output.clone());
+            match listed {
+                Ok(listed) => entries.extend(
+                    listed
+                        .into_iter()
+                        .map(|entry| entry.returning(omission::objects(self.catalog, [&function.output, &output]))),
+                ),
+                Err(reason) => entries.push(Entry::left_out(&function.name, reason)),
+            }
         }
-        if role != Role::Shared && (instance.implements("Future") || instance.implements("IntoFuture")) {
+        if is_handle && (instance.implements("Future") || instance.implements("IntoFuture")) {
             let line = format!(".consume_future(\"await\", |{name}| async move {{ {name}.await }})");
             let direct = instance
                 .implements("Future")
                 .then(|| format!(".consume_future(\"await\", |{name}| {name})"));
-            entries.push(Entry::line("await", direct.into_iter().chain([line]).collect()));
+            let future = instance.associated("IntoFuture", "IntoFuture");
+            let entry = Entry::line("await", direct.into_iter().chain([line]).collect());
+            entries.push(entry.returning(omission::objects(self.catalog, &future)));
         }
+        entries.extend(omission::unreached(self.catalog, &instance));
         entries
     }
 
-    /// Whether it is a method that users are meant to call.
-    fn is_public(&self, Method { function, of_trait }: &Method) -> bool {
-        let is_exported = |key: &Key| self.exports.iter().any(|export| export.key == *key);
-        function.receiver().is_some() && !function.name.starts_with('_') && of_trait.as_ref().is_none_or(is_exported)
+    fn is_constructor(&self, instance: &Instance, function: &Function) -> bool {
+        let owner = instance.key();
+        let is_same = |constructor: &&Constructor| constructor.name == function.name && constructor.owner == owner;
+        self.constructors.iter().any(is_same)
     }
 
-    /// The operation for a method, or the reason why it has none.
-    fn entry(&self, owner: &Owner, method: &Method) -> Result<Entry, String> {
+    fn call<'a>(&self, owner: &Owner<'a>, method: &'a Method) -> Result<Call<'a>, String> {
         let (function, receiver) = (&method.function, owner.name);
-        if let Some(reason) = self.objection(owner, function) {
-            return Err(reason.into());
-        }
         let mut filler = Filler::variables(self.catalog, receiver, owner.methods);
-        let (name, arguments) = (&function.name, filler.fill_all(function.arguments())?);
-        let call = match self
-            .exports
-            .iter()
-            .find(|export| Some(&export.key) == method.of_trait.as_ref())
-        {
+        let (name, arguments) = (&function.name, filler.fill_method(function)?);
+        let expression = match &method.of_trait {
             None => format!("{receiver}.{name}({arguments})"),
-            Some(of_trait) => {
-                let path = of_trait.path.join("::");
+            Some(key) => {
+                let export = self.exports.iter().find(|export| export.key == *key);
+                let path = export.ok_or("its trait is not exported")?.path.join("::");
                 let separator = if arguments.is_empty() { "" } else { ", " };
                 format!("{path}::{name}({receiver}{separator}{arguments})")
             }
         };
-        let pattern = filler.pattern();
-        let opening = |kind: &str, binding: &str| match &pattern {
-            None => format!(".{kind}({name:?}, |{binding}| "),
-            Some(pattern) => format!(".{kind}_with({name:?}, |{binding}, {pattern}| "),
-        };
-        let lines = |kind: &str, bodies: Vec<String>| {
-            let lines = bodies.iter().map(|body| format!("{}{body})", opening(kind, receiver)));
-            Entry::line(name, lines.collect())
-        };
+        Ok(Call {
+            function,
+            receiver,
+            expression,
+            pattern: filler.pattern(),
+        })
+    }
 
-        let consumes = function.receiver() == Some(Receiver::Owned);
+    /// The operations for a method, or the reason why it has none.
+    fn method_entries(&self, owner: &Owner, method: &Method) -> Result<Vec<Entry>, String> {
+        let function = &method.function;
+        if let Some(reason) = self.objection(owner, function) {
+            return Err(reason.into());
+        }
+        let call = self.call(owner, method)?;
         if let Some(output) = self.awaited(function) {
-            if consumes && pattern.is_some() {
-                return Err("`consume_future` takes no argument".into());
-            }
-            let awaited = format!("{call}.await");
-            let mut bodies = comparable(self.catalog, &awaited, &output);
-            let direct = (bodies[0] == awaited).then_some(call);
-            bodies = bodies.iter().map(|body| format!("async move {{ {body} }}")).collect();
-            let kind = if consumes { "consume_future" } else { "future" };
-            return Ok(lines(kind, direct.into_iter().chain(bodies).collect()));
+            return Ok(vec![self.future(owner, &call, &output)?]);
         }
-        let kind = if consumes { "consume" } else { "op" };
-        let plain = lines(kind, comparable(self.catalog, &call, &function.output));
-        if consumes {
-            return Ok(plain);
+        let kind = if call.consumes() { "consume" } else { "op" };
+        let plain = call.lines(kind, comparable(self.catalog, &call.expression, &function.output));
+        if call.consumes() {
+            return Ok(vec![plain]);
         }
-        let (kind, suffix, held) = match function.output.standard() {
-            Some(("Option", [inner])) => ("try_guard", "", inner),
-            Some(("Result" | "LockResult" | "TryLockResult", [inner, ..])) => ("try_guard", ".ok()", inner),
-            _ => ("guard", "", &function.output),
-        };
-        if let Some(entries) = self.guard_entries(held) {
-            let opening = format!("{}{call}{suffix}, ", opening(kind, receiver));
-            let mut entry = Entry::group(name, opening, "guard", entries).or(plain);
-            if kind == "try_guard" && owner.role == Role::Shared && self.awaits_guards(owner) {
-                entry = entry.followed_by(format!(
-                    ".may_fail({name:?}, \"None\") // A future locks and unlocks in one call."
-                ));
-            }
-            return Ok(entry);
+        if owner.role != Role::Guard && guard::can_be_held(self.catalog, guard::acquisition(&function.output).held) {
+            return Ok(self.guard(owner, &call, plain));
         }
-        if pattern.is_none() && self.is_handle(owner, function) {
-            // The names of handles are global, and both ends of a pair may have this method.
-            let label = match owner.role {
-                Role::Shared => name.clone(),
-                _ => format!("{receiver}_{name}"),
-            };
-            let handle = variable(&function.output);
-            let entries = self.entries(&handle, &function.output, Role::Derived);
-            return Ok(Entry::group(
-                name,
-                format!(".handle({label:?}, |{receiver}| {call}, "),
-                &handle,
-                entries,
-            ));
+        if call.pattern.is_none() && self.is_handle(owner, function) {
+            return Ok(vec![self.handle(owner, &call)]);
         }
         match plain.has_no_result() && function.output != Type::UNIT && is_accessor(function) {
             true => Err("its result cannot be compared".into()),
-            false => Ok(plain),
+            false => Ok(vec![plain]),
         }
+    }
+
+    fn future(&self, owner: &Owner, call: &Call, output: &Type) -> Result<Entry, &'static str> {
+        if owner.role == Role::Guard {
+            return Err("an operation of a guard cannot be a future");
+        }
+        if call.consumes() && call.pattern.is_some() {
+            return Err("`consume_future` takes no argument");
+        }
+        if call
+            .function
+            .arguments()
+            .iter()
+            .any(|(name, input)| is_time(name, input))
+        {
+            return Err("the timer of its future may need a runtime");
+        }
+        let awaited = format!("{}.await", call.expression);
+        let bodies = comparable(self.catalog, &awaited, output);
+        let direct = (bodies[0] == awaited).then(|| call.expression.clone());
+        let bodies = bodies.iter().map(|body| format!("async move {{ {body} }}"));
+        let kind = if call.consumes() { "consume_future" } else { "future" };
+        Ok(call.lines(kind, direct.into_iter().chain(bodies)))
+    }
+
+    /// The operation that keeps the result of `call`. `plain` is the one that drops it at once.
+    fn guard(&self, owner: &Owner, call: &Call, plain: Entry) -> Vec<Entry> {
+        let name = &call.function.name;
+        let guard::Acquisition { kind, suffix, held } = guard::acquisition(&call.function.output);
+        let group = |label: &str| {
+            let mut entries = guard::target_entries(self.catalog, held);
+            entries.extend(self.entries(guard::VARIABLE, held, Role::Guard));
+            let opening = format!("{}{}{suffix}, ", call.opening(kind, label), call.expression);
+            self.group(label, opening, guard::VARIABLE, held, entries)
+        };
+        if !is_guard(held) && shows_value(self.catalog, held) {
+            // The result of acquiring a guard has no value in it, so a lookup is listed in both ways.
+            return vec![plain, group(&format!("{name}-held"))];
+        }
+        let mut entry = group(name).or(plain);
+        if kind == "try_guard" && owner.role == Role::Shared && self.awaits_guards(owner) {
+            entry = entry.followed_by(format!(
+                ".may_fail({name:?}, \"None\") // A future locks and unlocks in one call."
+            ));
+        }
+        vec![entry]
+    }
+
+    fn handle(&self, owner: &Owner, call: &Call) -> Entry {
+        let (receiver, Function { name, output, .. }) = (owner.name, call.function);
+        // The names of handles are global, and both ends of a pair may have this method.
+        let label = match owner.role {
+            Role::Shared => name.clone(),
+            _ => format!("{receiver}_{name}"),
+        };
+        // A clone of another type, as from `clone_async`, reports the same state as the original.
+        let functions = owner.methods.iter().map(|method| &method.function);
+        let observers = functions.filter(|function| name.starts_with("clone_") && is_observer(function));
+        let observers: Vec<_> = observers.map(|function| &*function.name).collect();
+        let handle = variable(output);
+        let entries = self.entries_beside(&handle, output, Role::Derived, &observers);
+        let opening = format!(".handle({label:?}, |{receiver}| {}, ", call.expression);
+        self.group(name, opening, &handle, output, entries)
     }
 
     /// What awaiting a call gives, if it returns a future.
@@ -242,10 +286,16 @@ impl Writer<'_> {
 
     fn objection(&self, owner: &Owner, function: &Function) -> Option<&'static str> {
         let is_iterator = || iterator_item(self.catalog, &function.output).is_some();
-        let takes_items = owner.role != Role::Shared || matches!(&*function.name, "drain" | "try_iter");
-        let is_tuning = function.name.split('_').any(|word| TUNING.contains(&word))
-            || function.inputs.iter().any(|(name, _)| name.starts_with("additional"));
-        Some(match function.receiver()? {
+        let takes_items =
+            matches!(owner.role, Role::End | Role::Derived) || matches!(&*function.name, "drain" | "try_iter");
+        let is_tuning =
+            function.has_word(TUNING) || function.inputs.iter().any(|(name, _)| name.starts_with("additional"));
+        let Some(receiver) = function.receiver() else {
+            return Some("it does not take `self`");
+        };
+        Some(match receiver {
+            _ if function.name.starts_with('_') => "its name marks it as internal",
+            _ if function.is_deprecated => "it is deprecated",
             _ if function.is_unsafe => "it is unsafe",
             Receiver::Wrapped => "it takes `self` in a `Pin`, `Box` or `Arc`",
             Receiver::Exclusive | Receiver::Owned if owner.role == Role::Shared => "it needs exclusive access",
@@ -257,36 +307,9 @@ impl Writer<'_> {
         })
     }
 
-    /// The operations on a guard, if this is one.
-    fn guard_entries(&self, held: &Type) -> Option<Vec<Entry>> {
-        is_guard(held).then_some(())?;
-        let (target, is_mutable) = match held.standard() {
-            Some((name, arguments)) => (arguments.first().cloned(), !name.contains("Read")),
-            None => {
-                let guard = Instance::of(self.catalog, held)?;
-                (guard.associated("Deref", "Target"), guard.implements("DerefMut"))
-            }
-        };
-        let mut entries = Vec::new();
-        if let Some(target) = target {
-            if is_plain(self.catalog, &target) {
-                entries.push(Entry::line("get", vec![".op(\"get\", |guard| &**guard)".into()]));
-            }
-            let mut filler = Filler::variables(self.catalog, "guard", &[]);
-            if is_mutable
-                && let Ok(value) = filler.fill_all(&[("value".into(), target)])
-                && let Some(pattern) = filler.pattern()
-            {
-                let line = format!(".op_with(\"set\", |guard, {pattern}| **guard = {value})");
-                entries.push(Entry::line("set", vec![line]));
-            }
-        }
-        Some(entries)
-    }
-
     /// Whether the method makes an independent object with methods of its own, as `subscribe` does.
     fn is_handle(&self, owner: &Owner, function: &Function) -> bool {
-        owner.role != Role::Derived
+        matches!(owner.role, Role::Shared | Role::End)
             && function.receiver() == Some(Receiver::Shared)
             && function.output.name() != owner.instance.full.name()
             && Instance::of(self.catalog, &function.output).is_some_and(|made| {
@@ -295,7 +318,9 @@ impl Writer<'_> {
                     .methods(self.catalog)
                     .iter()
                     .any(|each| each.function.receiver().is_some());
-                let is_data = definition.is_enum || made.implements("Copy") || made.implements("Iterator");
+                let is_data = definition.is_enum
+                    || made.implements("Copy")
+                    || iterator_item(self.catalog, &function.output).is_some();
                 has_methods && made.implements("Send") && !is_data && !definition.has_lifetime
             })
     }
@@ -314,8 +339,9 @@ fn is_contended_lookup(owner: &Owner, function: &Function) -> bool {
         })
 }
 
-fn is_guard(held: &Type) -> bool {
-    held.name().ends_with("Guard") || held.name().ends_with("Permit")
+/// Whether a method only reports a flag or a number.
+fn is_observer(function: &Function) -> bool {
+    is_accessor(function) && function.has_word(&["is", "len", "count"])
 }
 
 /// Whether a call probably has no effect.

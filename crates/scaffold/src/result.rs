@@ -9,6 +9,9 @@ use crate::signature::Type;
 /// Types can contain themselves through `Deref` and `Iterator`.
 const MAX_DEPTH: usize = 5;
 
+/// An owned iterator with more methods of its own than this is taken for a handle.
+const MAX_ITERATOR_METHODS: usize = 5;
+
 /// How a value is made comparable.
 enum View {
     /// As it is.
@@ -33,10 +36,14 @@ pub fn future_output(catalog: &Catalog, output: &Type) -> Option<Type> {
     bound_output(output, &["Future"]).or_else(|| Instance::of(catalog, output)?.associated("Future", "Output"))
 }
 
-/// The items of this type, if it is an iterator.
+/// The items of this type, if it is an iterator. A handle that also implements `Iterator`, as a receiver may, does not count.
 pub fn iterator_item(catalog: &Catalog, output: &Type) -> Option<Type> {
-    bound_output(output, &["Iterator", "ExactSizeIterator", "DoubleEndedIterator"])
-        .or_else(|| Instance::of(catalog, output)?.associated("Iterator", "Item"))
+    bound_output(output, &["Iterator", "ExactSizeIterator", "DoubleEndedIterator"]).or_else(|| {
+        let instance = Instance::of(catalog, output)?;
+        let item = instance.associated("Iterator", "Item")?;
+        let is_handle = !instance.definition().has_lifetime && instance.methods(catalog).len() > MAX_ITERATOR_METHODS;
+        (!is_handle).then_some(item)
+    })
 }
 
 fn view(catalog: &Catalog, output: &Type, depth: usize) -> View {
@@ -116,6 +123,11 @@ fn view(catalog: &Catalog, output: &Type, depth: usize) -> View {
 /// Whether the `Debug` text of this type is comparable as it is.
 pub fn is_plain(catalog: &Catalog, output: &Type) -> bool {
     matches!(view(catalog, output, 0), View::Plain)
+}
+
+/// Whether more of this type can be compared than its presence.
+pub fn shows_value(catalog: &Catalog, output: &Type) -> bool {
+    !matches!(view(catalog, output, 0), View::Opaque)
 }
 
 /// Expressions that evaluate `call` and give a comparable result, the most informative first.

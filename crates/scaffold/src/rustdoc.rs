@@ -75,6 +75,8 @@ pub struct Definition {
     pub parameters: Vec<Parameter>,
     pub has_lifetime: bool,
     pub is_enum: bool,
+    /// The types of the fields of an enum's variants.
+    pub variant_fields: Vec<Type>,
     pub alias_of: Option<Type>,
     pub implementations: Vec<Implementation>,
 }
@@ -156,9 +158,18 @@ impl Documentation {
             parameters: self.parameters(&inner["generics"]),
             has_lifetime: list(&inner["generics"]["params"]).any(|each| each["kind"].get("lifetime").is_some()),
             is_enum: kind == "enum",
+            variant_fields: list(&inner["variants"])
+                .flat_map(|id| self.variant_fields(id))
+                .collect(),
             alias_of: inner.get("type").map(|target| self.type_of(target)),
             implementations: implementations.map(|block| self.implementation(block)).collect(),
         }
+    }
+
+    fn variant_fields(&self, id: &Value) -> impl Iterator<Item = Type> {
+        let kind = &self.lookup("index", id)["inner"]["variant"]["kind"];
+        let fields = list(&kind["tuple"]).chain(list(&kind["struct"]["fields"]));
+        fields.map(|id| self.type_of(&self.lookup("index", id)["inner"]["struct_field"]))
     }
 
     fn implementation(&self, block: &Value) -> Implementation {
@@ -185,9 +196,7 @@ impl Documentation {
     }
 
     fn function(&self, item: &Value) -> Option<Function> {
-        let function = item["inner"]
-            .get("function")
-            .filter(|_| item["deprecation"].is_null())?;
+        let function = item["inner"].get("function")?;
         let (signature, header) = (renamed(function, "sig", "decl"), &function["header"]);
         let inputs = list(&signature["inputs"]).map(|input| (text(&input[0]), self.type_of(&input[1])));
         Some(Function {
@@ -197,6 +206,7 @@ impl Documentation {
             output: self.type_of(&signature["output"]),
             is_async: renamed(header, "is_async", "async") == true,
             is_unsafe: renamed(header, "is_unsafe", "unsafe") == true,
+            is_deprecated: !item["deprecation"].is_null(),
         })
     }
 

@@ -54,6 +54,7 @@ pub struct Function {
     pub output: Type,
     pub is_async: bool,
     pub is_unsafe: bool,
+    pub is_deprecated: bool,
 }
 
 /// An `impl` block.
@@ -81,11 +82,20 @@ pub fn is_standard(key: &[String]) -> bool {
         .is_some_and(|name| matches!(&**name, "std" | "core" | "alloc"))
 }
 
+/// Whether one of the words of a name in snake case is among `words`.
+pub fn has_word(name: &str, words: &[&str]) -> bool {
+    name.split('_').any(|word| words.contains(&word))
+}
+
 impl Type {
     pub const UNIT: Type = Type::Tuple(Vec::new());
 
     pub fn byte() -> Type {
         Type::Primitive("u8".into())
+    }
+
+    pub fn size() -> Type {
+        Type::Primitive("usize".into())
     }
 
     /// The name of a struct or enum, without its module. Other types have an empty one.
@@ -163,6 +173,11 @@ impl Function {
             _ if receiver.standard().is_some() => Receiver::Wrapped,
             _ => Receiver::Owned,
         })
+    }
+
+    /// Whether one of the words of its name is among `words`.
+    pub fn has_word(&self, words: &[&str]) -> bool {
+        has_word(&self.name, words)
     }
 
     /// The inputs without `self`.

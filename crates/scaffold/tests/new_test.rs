@@ -19,6 +19,11 @@ struct Workspace(TempDir);
 
 impl Workspace {
     fn new() -> Workspace {
+        Workspace::with_library(include_str!("fixtures/structures.rs"))
+    }
+
+    /// `app` re-exports the type `Lock` of this library.
+    fn with_library(library: &str) -> Workspace {
         let workspace = Workspace(TempDir::new().unwrap());
         let structures =
             "[package]\nname = \"structures\"\nversion = \"0.1.0\"\nedition = \"2021\"\nautotests = false\n";
@@ -30,7 +35,7 @@ impl Workspace {
             ("app/Cargo.toml", APP),
             ("app/src/lib.rs", "pub use structures::Lock as Renamed;\n"),
             ("structures/Cargo.toml", structures),
-            ("structures/src/lib.rs", include_str!("fixtures/structures.rs")),
+            ("structures/src/lib.rs", library),
         ] {
             let path = workspace.0.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -84,6 +89,13 @@ fn assert_has(test: &NewTest, parts: &[&str]) {
     }
 }
 
+fn assert_lacks(test: &NewTest, parts: &[&str]) {
+    let text = fs::read_to_string(&test.file).unwrap();
+    for part in parts {
+        assert!(!text.contains(part), "{part} is in\n{text}");
+    }
+}
+
 #[test]
 fn methods_become_operations_and_the_workspace_keeps_its_members() {
     let workspace = Workspace::new();
@@ -132,6 +144,59 @@ fn methods_become_operations_and_the_workspace_keeps_its_members() {
     let metadata = workspace.cargo(&["metadata", "--no-deps", "--format-version=1", "--offline"]);
     let metadata: serde_json::Value = serde_json::from_str(&metadata).unwrap();
     assert_eq!(metadata["workspace_members"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn each_constructor_and_method_is_called_or_named() {
+    let workspace = Workspace::with_library(include_str!("fixtures/coverage.rs"));
+    let table = workspace.new_test(Some("app"), "Table").unwrap();
+    assert_has(
+        &table,
+        &[
+            "Test::new(structures::Table::<Payload>::new)",
+            r#".constructor("with_capacity", || structures::Table::<Payload>::with_capacity(2))"#,
+            r#".constructor("with_capacity_1", || structures::Table::<Payload>::with_capacity(1))"#,
+            "// Left out, as this constructor gives another type: shared",
+            "// Left out, as no value is known for `file`: from_file",
+            r#".op_with("get", |table, index: usize| table.get(index - 1).map(|item| (*item).clone()))"#,
+            r#".try_guard_with("get-held", |table, index: usize| table.get(index - 1)"#,
+            r#".op("position", |guard| guard.position())"#,
+            r#".guard("vacancy", |table| table.vacancy()"#,
+            r#".consume_with("fill", |guard, value: Payload| guard.fill(value))"#,
+            "// Left out, as an operation of a guard cannot be a future: ready",
+            "// Not called on a returned `Receipt`: position",
+            "table.truncate(len)",
+            "// Left out, as its result depends on the time: expire",
+            "// Left out, as it is deprecated: wipe",
+            "// Left out, as it does not take `self`: version",
+            "// Left out, as it needs other generic arguments: sum",
+            "// Left out, as the trait belongs to another crate: impl Extend",
+        ],
+    );
+    assert_lacks(&table, &["default", "with_capacity(0)", "returned `Vacancy`"]);
+    assert_eq!((table.operations, table.left_out), (7, 8));
+
+    let lock = workspace.new_test(Some("app"), "structures::Lock").unwrap();
+    assert_has(
+        &lock,
+        &["// Left out, as the test has 5 further constructors already: six"],
+    );
+    assert_lacks(&lock, &["new_1"]);
+
+    let channel = workspace.new_test(Some("app"), "AsyncSender").unwrap();
+    assert_has(
+        &channel,
+        &[
+            "Test::pair(|| structures::bounded_async(2))",
+            r#".constructor("bounded_async_1", || structures::bounded_async(1))"#,
+            r#".constructor("bounded_async_0", || structures::bounded_async(0))"#,
+            r#".constructor("unbounded_async", structures::unbounded_async)"#,
+            "// Left out, as this constructor gives another type: bounded",
+            "// Left out, as the timer of its future may need a runtime: send_timeout",
+            "receiver.recv_timeout(TIMEOUT)",
+            "receiver.recv_deadline(std::time::Instant::now() + TIMEOUT)",
+        ],
+    );
 }
 
 #[test]
