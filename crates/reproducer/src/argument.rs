@@ -1,0 +1,82 @@
+//! Writes the argument of a call from its type and the scenario's numbers, as `deadheat_api::Argument` makes it.
+
+use crate::error::Error;
+use quote::ToTokens;
+use syn::{Expr, Item, Pat, Type};
+
+/// Aliases are followed to this depth, which ends a cycle.
+const MAX_DEPTH: usize = 16;
+
+/// The annotated type of an operation's argument.
+pub(crate) fn type_of(code: &Expr) -> Option<&Type> {
+    let Expr::Closure(closure) = code else { return None };
+    match closure.inputs.iter().nth(1)? {
+        Pat::Type(typed) => Some(&typed.ty),
+        _ => None,
+    }
+}
+
+pub(crate) struct Arguments<'a> {
+    /// The items in scope, for their type aliases.
+    pub items: &'a [&'a Item],
+    /// The variable that counts live payloads, if they are counted.
+    pub counter: Option<String>,
+}
+
+impl Arguments<'_> {
+    /// The expression for the argument of `code`. It takes a number for each of its values.
+    pub fn write(&self, code: &Expr, numbers: &mut dyn Iterator<Item = u8>) -> Result<String, Error> {
+        let reason = "the argument has no written type. Use a closure such as `|queue, item: u8| ..`";
+        self.value(
+            type_of(code).ok_or_else(|| Error::unsupported(code, reason))?,
+            numbers,
+            0,
+        )
+    }
+
+    fn value(&self, of: &Type, numbers: &mut dyn Iterator<Item = u8>, depth: usize) -> Result<String, Error> {
+        let written = of.to_token_stream();
+        let unknown = || {
+            let reason =
+                format!("`{written}` is not a built-in argument. Take integers, and convert them in the closure");
+            Error::unsupported(of, reason)
+        };
+        let name = match of {
+            _ if depth > MAX_DEPTH => return Err(unknown()),
+            Type::Paren(inner) => return self.value(&inner.elem, numbers, depth + 1),
+            Type::Tuple(tuple) => {
+                let values = tuple
+                    .elems
+                    .iter()
+                    .map(|element| self.value(element, numbers, depth + 1));
+                return Ok(format!("({})", values.collect::<Result<Vec<_>, _>>()?.join(", ")));
+            }
+            Type::Path(path) => &path.path.segments.last().ok_or_else(unknown)?.ident,
+            _ => return Err(unknown()),
+        };
+        for item in self.items.iter().rev() {
+            match item {
+                Item::Type(alias) if alias.ident == *name => return self.value(&alias.ty, numbers, depth + 1),
+                Item::Struct(syn::ItemStruct { ident, .. }) | Item::Enum(syn::ItemEnum { ident, .. })
+                    if ident == name =>
+                {
+                    return Err(unknown());
+                }
+                _ => {}
+            }
+        }
+        let number = (numbers.next()).ok_or_else(|| Error::Mismatch("a call has too few arguments".into()))?;
+        Ok(match (&*name.to_string(), &self.counter) {
+            ("i8", _) => (number as i8).to_string(),
+            ("u8" | "u16" | "u32" | "u64" | "u128" | "usize" | "i16" | "i32" | "i64" | "i128" | "isize", _) => {
+                number.to_string()
+            }
+            ("f32" | "f64", _) => format!("{number}.0"),
+            ("bool", _) => (number != 0).to_string(),
+            ("String", _) => format!("String::from(\"{number}\")"),
+            ("Payload", Some(counter)) => format!("{written}::counted({number}, Some({counter}))"),
+            ("Payload", None) => format!("{written}::new({number})"),
+            _ => return Err(unknown()),
+        })
+    }
+}

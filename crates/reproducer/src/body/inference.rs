@@ -1,0 +1,83 @@
+//! Keeps the types that the generated test infers from code that the scenario does not run.
+//!
+//! In `Test::new(|| Queue::new(2))`, only `push` may say what the queue holds. Types are not resolved here, so such
+//! code is kept under `if false` whenever the constructor names no type arguments.
+
+use super::{Handles, Writer};
+use crate::argument::type_of;
+use crate::error::Error;
+use crate::names::{self, Names};
+use crate::steps::Step;
+use quote::ToTokens;
+use syn::{Expr, Item};
+
+impl<'a> Writer<'a> {
+    /// Whether the constructor has type arguments, or belongs to a type or function of this file that takes none.
+    fn is_typed(&self, constructor: &Expr) -> bool {
+        let text = constructor.to_token_stream().to_string();
+        let text = text.trim_start_matches("move ").trim_start_matches(['|', ' ']);
+        let is_plain = |item: &&Item| match item {
+            Item::Struct(syn::ItemStruct { ident, generics, .. })
+            | Item::Type(syn::ItemType { ident, generics, .. })
+            | Item::Fn(syn::ItemFn {
+                sig: syn::Signature { ident, generics, .. },
+                ..
+            }) => generics.params.is_empty() && text.split(' ').next().is_some_and(|first| ident == first),
+            _ => false,
+        };
+        let has_arguments = text.contains(":: <") || text.starts_with("->") || text.starts_with('<');
+        has_arguments && !names::all(constructor).contains("_") || self.arguments.items.iter().any(is_plain)
+    }
+
+    /// The expression for a constructor. A further one may take its type from the first.
+    pub(super) fn typed_constructor(&mut self, constructor: &'a Expr) -> Result<String, Error> {
+        let (made, first) = (
+            self.inline(constructor, &[])?.expression(),
+            self.chain.constructors[0].1,
+        );
+        if self.is_typed(constructor) || !self.is_typed(first) {
+            return Ok(made);
+        }
+        let first = self.inline(first, &[])?.expression();
+        self.comment("The branch that is not taken only determines the type.");
+        Ok(format!("if true {{ {made} }} else {{ {first} }}"))
+    }
+
+    /// Writes a call that is never made for each type of argument that no call of the scenario has.
+    pub(super) fn hint_types(&mut self, constructor: &Expr, parts: &[Vec<Step>], main: &Handles) -> Result<(), Error> {
+        if self.is_typed(constructor) || self.is_typed(self.chain.constructors[0].1) {
+            return Ok(());
+        }
+        let types = |code: &Expr| type_of(code).map(names::all).unwrap_or_default();
+        let called = parts.iter().flatten().filter_map(|step| step.operation.code);
+        let mut known: Names = called.flat_map(types).collect();
+        for operation in self.chain.operations.iter().filter(|own| own.has_argument) {
+            let Some(code) = operation.code.filter(|code| !types(code).is_subset(&known)) else {
+                continue;
+            };
+            let Ok(argument) = self.arguments.write(code, &mut std::iter::repeat(1)) else {
+                continue;
+            };
+            let receiver = match &main[operation.receiver] {
+                Some(shared) if operation.receiver == 0 => shared.clone(),
+                Some(handle) => handle.clone(),
+                None => match self.make(operation.receiver, main)? {
+                    Some(made) => made,
+                    None => continue,
+                },
+            };
+            let borrow = if operation.receiver == 0 || operation.consumes {
+                ""
+            } else {
+                "&mut "
+            };
+            let call = self
+                .inline(code, &[format!("{borrow}{receiver}"), argument])?
+                .expression();
+            self.comment("This call is never made. It only determines the type of the elements.");
+            self.emit(format!("if false {{ let _ = {call}; return; }}"));
+            known.extend(types(code));
+        }
+        Ok(())
+    }
+}

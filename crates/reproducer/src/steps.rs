@@ -1,0 +1,54 @@
+//! Matches the calls of a finding's scenario with the operations of its test.
+
+use crate::chain::{Chain, Operation};
+use crate::error::Error;
+use deadheat_report::scenario::{Call, Scenario};
+use syn::Expr;
+
+/// One call with its operation.
+pub(crate) struct Step<'a> {
+    /// Its index among all calls.
+    pub index: usize,
+    pub call: &'a Call,
+    pub operation: &'a Operation<'a>,
+    pub numbers: Vec<u8>,
+}
+
+/// The calls of the prefix, of each thread and of the suffix.
+pub(crate) fn parts<'a>(chain: &'a Chain<'a>, scenario: &'a Scenario) -> Result<Vec<Vec<Step<'a>>>, Error> {
+    if scenario.threads > scenario.text.len() + 1 {
+        return Err(Error::Mismatch("it has more threads than its text".into()));
+    }
+    let mut parts = Vec::from_iter((0..scenario.threads + 2).map(|_| Vec::new()));
+    for (index, call) in scenario.calls.iter().enumerate() {
+        let unreadable = || Error::Mismatch(format!("the call `{}` cannot be read", call.call));
+        let (name, numbers) =
+            (call.call.strip_suffix(')').and_then(|text| text.split_once('('))).ok_or_else(unreadable)?;
+        let numbers = numbers.split_terminator(',').map(|number| number.trim().parse());
+        let operation = (chain.operations.iter().find(|operation| operation.name == name))
+            .ok_or_else(|| Error::Mismatch(format!("the test has no operation `{name}`")))?;
+        parts.get_mut(call.part).ok_or_else(unreadable)?.push(Step {
+            index,
+            call,
+            operation,
+            numbers: numbers.collect::<Result<_, _>>().map_err(|_| unreadable())?,
+        });
+    }
+    Ok(parts)
+}
+
+/// The constructor that the scenario names in front, or else the first.
+pub(crate) fn constructor<'a>(chain: &Chain<'a>, scenario: &Scenario) -> Result<&'a Expr, Error> {
+    let name = scenario.text.split_once(": ").map_or("", |(name, _)| name.trim());
+    let found = chain.constructors.iter().find(|(own, _)| own == name);
+    found
+        .map(|(_, make)| *make)
+        .ok_or_else(|| Error::Mismatch(format!("the test has no constructor `{name}`")))
+}
+
+/// Whether a part uses an object of this kind before it makes one.
+pub(crate) fn needs(part: &[Step], kind: usize) -> bool {
+    let mut operations = part.iter().map(|step| step.operation);
+    let first = operations.find(|operation| operation.receiver == kind || operation.produces == Some(kind));
+    first.is_some_and(|operation| operation.receiver == kind)
+}

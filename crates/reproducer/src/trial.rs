@@ -1,0 +1,171 @@
+//! Builds a reproducer with plain cargo, and runs it several times.
+
+mod package;
+
+use crate::error::Error;
+use package::Package;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fmt, thread};
+
+const RUNS: usize = 5;
+/// A reproducer ends by itself well before this.
+const TIME_LIMIT: Duration = Duration::from_secs(40);
+
+/// How one run of a reproducer ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Run {
+    /// It failed in the round with this number, counted from 1.
+    Failed(u64),
+    /// The process died, for example of a signal, so its round is unknown.
+    Crashed,
+    /// It made this many rounds without a failure.
+    Passed(u64),
+    /// It was stopped at the time limit. This does not count as a failure.
+    Stopped,
+}
+
+/// The native runs of a reproducer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trial {
+    /// How each ended.
+    pub runs: Vec<Run>,
+}
+
+impl Trial {
+    /// How many runs failed or crashed.
+    pub fn failures(&self) -> usize {
+        self.runs
+            .iter()
+            .filter(|run| matches!(run, Run::Failed(_) | Run::Crashed))
+            .count()
+    }
+}
+
+fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+impl fmt::Display for Trial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mut failed, mut passed, mut crashed, mut stopped) = (Vec::new(), Vec::new(), 0, 0);
+        for run in &self.runs {
+            match *run {
+                Run::Failed(round) => failed.push(round),
+                Run::Passed(rounds) => passed.push(rounds),
+                Run::Crashed => crashed += 1,
+                Run::Stopped => stopped += 1,
+            }
+        }
+        let runs = count(self.runs.len() as u64, "native run");
+        match self.failures() {
+            0 => write!(f, "The reproducer did not fail in {runs}")?,
+            failures => write!(f, "The reproducer failed in {failures} of {runs}")?,
+        }
+        match failed.iter().min().zip(failed.iter().max()) {
+            Some((least, most)) if least == most => write!(f, ", after {}.", count(*most, "round"))?,
+            Some((least, most)) => write!(f, ", after {least} to {most} rounds.")?,
+            None => write!(f, ".")?,
+        }
+        if crashed > 0 {
+            write!(f, " The process crashed in {}.", count(crashed, "run"))?;
+        }
+        if !passed.is_empty() {
+            let (runs, rounds) = (count(passed.len() as u64, "run"), count(passed.iter().sum(), "round"));
+            write!(f, " It passed {runs} with {rounds} in all.")?;
+        }
+        if stopped > 0 {
+            write!(f, " The time limit stopped {}.", count(stopped, "run"))?;
+        }
+        Ok(())
+    }
+}
+
+/// Builds `test`, which [`write`](crate::write) returned, against the package of `manifest`, and runs it five times.
+///
+/// Only `deadheat-reproducer` in the package's target directory is written to. A run that does not fail takes about ten seconds.
+///
+/// # Errors
+/// If cargo cannot read the package, or the test does not compile.
+pub fn try_natively(manifest: &Path, test: &str, offline: bool) -> Result<Trial, Error> {
+    let package = Package::read(manifest, offline)?;
+    let scratch = package.target_directory.join("deadheat-reproducer");
+    fs::create_dir_all(&scratch).map_err(Error::io(&scratch))?;
+    // Trials share the directory, so that they share its compiled dependencies.
+    let lock = File::create(scratch.join("lock")).map_err(Error::io(&scratch))?;
+    lock.lock().map_err(Error::io(&scratch))?;
+    package.write_scratch(&scratch, test)?;
+    let program = build(&package.directory, &scratch, offline)?;
+    let runs = (0..RUNS).map(|_| run(&program, &package.directory, &scratch.join("output")));
+    Ok(Trial {
+        runs: runs.collect::<Result<_, _>>()?,
+    })
+}
+
+/// Cargo, started in the user's package so that its configuration and toolchain apply.
+fn cargo(subcommand: &str, directory: &Path, offline: bool) -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    command.arg(subcommand).args(offline.then_some("--offline"));
+    command.current_dir(directory).stdin(Stdio::null());
+    command
+}
+
+fn build(directory: &Path, scratch: &Path, offline: bool) -> Result<PathBuf, Error> {
+    let output = cargo("test", directory, offline)
+        .args([
+            "--quiet",
+            "--no-run",
+            "--test=reproducer",
+            "--message-format=json-render-diagnostics",
+        ])
+        .arg("--manifest-path")
+        .arg(scratch.join("Cargo.toml"))
+        .arg("--target-dir")
+        .arg(scratch.join("target"))
+        .output()
+        .map_err(Error::io("cargo"))?;
+    let program = String::from_utf8_lossy(&output.stdout).lines().rev().find_map(|line| {
+        let message: serde_json::Value = serde_json::from_str(line).ok()?;
+        message["executable"].as_str().map(PathBuf::from)
+    });
+    (program.filter(|_| output.status.success()))
+        .ok_or_else(|| Error::Compile(String::from_utf8_lossy(&output.stderr).into()))
+}
+
+fn run(program: &Path, directory: &Path, log: &Path) -> Result<Run, Error> {
+    let output = File::create(log).map_err(Error::io(log))?;
+    let mut child = Command::new(program)
+        .arg("--nocapture")
+        .current_dir(directory)
+        .stdin(Stdio::null())
+        .stdout(output.try_clone().map_err(Error::io(log))?)
+        .stderr(output)
+        .spawn()
+        .map_err(Error::io(program))?;
+    let start = Instant::now();
+    let status = loop {
+        if let Some(status) = child.try_wait().map_err(Error::io(program))? {
+            break status;
+        }
+        if start.elapsed() > TIME_LIMIT {
+            child.kill().and_then(|()| child.wait()).map_err(Error::io(program))?;
+            return Ok(Run::Stopped);
+        }
+        thread::sleep(Duration::from_millis(20));
+    };
+    let text = String::from_utf8_lossy(&fs::read(log).map_err(Error::io(log))?).into_owned();
+    // `templates/rounds.rs` prints these sentences.
+    let number = |before: &str, after: &str| {
+        text.split(before)
+            .skip(1)
+            .find_map(|rest| rest.split_once(after)?.0.parse().ok())
+    };
+    match (number("Round ", " failed: "), number("No failure in ", " rounds.")) {
+        (Some(round), _) if !status.success() => Ok(Run::Failed(round)),
+        (_, Some(rounds)) if status.success() => Ok(Run::Passed(rounds)),
+        _ if status.code().is_none() => Ok(Run::Crashed),
+        _ => Err(Error::NotRun(text)),
+    }
+}
