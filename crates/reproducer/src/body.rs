@@ -117,7 +117,8 @@ impl<'a> Writer<'a> {
             *slot = returned.iter_mut().find_map(|handles| handles[kind].take());
         }
         for (name, holds) in &self.chain.invariants {
-            let holds = self.inline(holds, &[self.shared.clone()])?.expression();
+            let shared = self.shared.clone();
+            let holds = self.inline(holds, &[shared])?.expression();
             let (variable, message) = (self.fresh("holds"), format!("the invariant `{name}` does not hold"));
             self.emit(format!(
                 "let {variable} = {holds}; assert!({variable}, \"{{}}\", {message:?});"

@@ -4,12 +4,13 @@ use crate::body::{self, Body, COMMENT};
 use crate::chain::{Chain, Origin};
 use crate::error::Error;
 use crate::names::{self, Names};
-use crate::{items, location, symptom};
+use crate::{items, layout, location, symptom};
 use deadheat_report::scenario::Scenario;
 
 /// Writes a test file that repeats `scenario` until it fails, and uses only `std` and the tested library.
 ///
 /// `source` is the file of the generated test, and `line` is the line of its `Test::new` or `Test::pair`, counted from 1.
+/// The layout is more compact if `rustfmt` is installed.
 ///
 /// # Errors
 /// If the test's operations are not listed in one chain, its closures need something that a separate file lacks, or the
@@ -31,7 +32,7 @@ pub fn write(source: &str, line: u32, scenario: &Scenario) -> Result<String, Err
     }
     let (imports, items) = items::needed(&test.scope, &body.inlined)?;
     let mut sections = vec![
-        format(&imports)?,
+        layout::pretty(&imports)?,
         format!("#[test]\nfn {name}() {{\n    {harness}::repeat({function});\n}}\n"),
         scenario_function(&format!("fn {function}({}: &{harness}::Round)", body.round), &body)?,
     ];
@@ -95,7 +96,6 @@ fn head(scenario: &Scenario) -> String {
         scenario.text,
         symptom::description(scenario)
     );
-    // Indented lines in a doc comment would be run as doc tests.
     let lines = String::from_iter(
         text.lines()
             .map(|line| format!("// {line}").trim_end().to_owned() + "\n"),
@@ -105,14 +105,10 @@ fn head(scenario: &Scenario) -> String {
              #![allow(dropping_copy_types, dropping_references)]\n\n"
 }
 
-fn format(code: &str) -> Result<String, Error> {
-    Ok(prettyplease::unparse(&syn::parse_file(code)?))
-}
-
 fn scenario_function(signature: &str, body: &Body) -> Result<String, Error> {
     let mut text =
         String::from("/// One round. The comment above a call gives its outcome in the failing execution.\n");
-    for line in format(&format!("{signature} {{ {} }}", body.code))?.lines() {
+    for line in layout::pretty(&format!("{signature} {{ {} }}", body.code))?.lines() {
         let comment = line.split_once(COMMENT).and_then(|(indent, rest)| {
             let number: usize = rest.trim_matches(['(', ')', ';']).parse().ok()?;
             Some((indent, body.comments.get(number)?))
@@ -124,7 +120,7 @@ fn scenario_function(signature: &str, body: &Body) -> Result<String, Error> {
         }
         text.push('\n');
     }
-    Ok(text.replace("\n\n}\n", "\n}\n"))
+    Ok(layout::rustfmt(&text).unwrap_or(text))
 }
 
 fn harness_module(name: &str, scenario: &Scenario, body: &Body) -> String {

@@ -24,7 +24,7 @@ pub(crate) fn description(scenario: &Scenario) -> &'static str {
         None => {
             "It fails on a panic or a crash. A data race or a use after free may cause neither, so run it under\n\
              Miri or a sanitizer (`-Zsanitizer=thread` or `-Zsanitizer=address`):\n\n    \
-             MIRIFLAGS=\"-Zmiri-ignore-leaks -Zmiri-many-seeds\" cargo +nightly miri test"
+             MIRIFLAGS=\"-Zmiri-ignore-leaks -Zmiri-many-seeds\" cargo +nightly miri test\n"
         }
     }
 }

@@ -1,5 +1,5 @@
 use std::fmt::Debug;
-use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::*};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, Scope, ScopedJoinHandle, Thread};
@@ -9,10 +9,10 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 const MAX_ROUNDS: u64 = 10_000_000;
 /// A blocked round keeps its threads, so their number is limited.
 const MAX_BLOCKED_ROUNDS: usize = 1000;
-/// The next round starts beside one that has made no progress for this long.
-const TICK: Duration = Duration::from_micros(if cfg!(miri) { 10_000_000 } else { 500 });
+/// Once rounds have blocked, the next round starts beside one that has made no progress for this long.
+const TICK: Duration = Duration::from_micros(if cfg!(miri) { 1_000_000 } else { 500 });
 /// A call counts as blocked after this time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const PATIENCE: Duration = Duration::from_secs(if cfg!(miri) { 30 } else { 1 });
 
 #[derive(Default)]
 struct Search {
@@ -48,6 +48,7 @@ pub fn repeat(scenario: fn(&Round)) {
     // The rounds that were set aside, each with its progress and the time of its last step.
     let mut slow: Vec<(Arc<Round>, usize, Instant)> = Vec::new();
     let mut blocked: Vec<Arc<Round>> = Vec::new();
+    let mut has_blocked = false;
     loop {
         thread::sleep(TICK);
         slow.retain_mut(|(round, progress, since)| {
@@ -57,16 +58,18 @@ pub fn repeat(scenario: fn(&Round)) {
             if round.progress() != *progress {
                 (*progress, *since) = (round.progress(), Instant::now());
             }
-            let is_wrong = since.elapsed() > PATIENCE && round.is_wrong();
+            let waited = since.elapsed();
+            let is_wrong = waited > PATIENCE && round.is_wrong();
             if is_wrong && RESTARTED.is_none() && round.has_pending_call() {
                 round.fail("a call stays blocked");
             }
             // The round's own thread needs time to start a blocked call afresh.
-            if since.elapsed() <= PATIENCE * if is_wrong { 5 } else { 1 } {
+            if waited <= PATIENCE * if is_wrong { 5 } else { 1 } {
                 return true;
             }
             round.is_abandoned.store(true, Relaxed);
             blocked.push(round.clone());
+            has_blocked = true;
             false
         });
         blocked.retain(|round| Arc::strong_count(round) > 1);
@@ -78,11 +81,13 @@ pub fn repeat(scenario: fn(&Round)) {
             search.is_over.store(true, Relaxed);
             panic!("{}", failure);
         }
+        // Results may depend on the ids of threads, so the first thread is kept unless rounds do block.
+        let is_hasty = has_blocked || !slow.is_empty();
         let mut current = search.current.lock().unwrap();
         if let Some(round) = current.clone() {
             if (round.number, round.progress()) != (seen.0, seen.1) {
                 seen = (round.number, round.progress(), Instant::now());
-            } else if round.has_pending_call() || seen.2.elapsed() > PATIENCE.max(TICK) {
+            } else if is_hasty && round.has_pending_call() || seen.2.elapsed() > PATIENCE / 2 {
                 slow.push((round, seen.1, Instant::now()));
                 (*current, runner) = (None, None);
             }
@@ -183,6 +188,10 @@ impl Round {
     fn begin(&self, index: usize) {
         let scale = if cfg!(miri) { 1 } else { 4 << (random(self.number) % 12) };
         let choice = random(self.number << 16 | index as u64);
+        // Threads that share a core overlap only if one of them gives it up.
+        if choice >> 60 == 0 && self.arrived.load(Relaxed) == THREADS {
+            thread::sleep(Duration::from_micros(choice >> 54));
+        }
         for spin in 0..(choice >> 8) % scale * (choice & 1) {
             std::hint::black_box(spin);
         }
