@@ -25,7 +25,11 @@ fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
         }
         let part = tree[std::mem::replace(&mut start, at + 1)..at].trim();
         if let Some((head, group)) = part.split_once('{') {
-            expand(&format!("{prefix}{head}"), &group[..group.len() - 1], paths);
+            expand(
+                &format!("{prefix}{head}"),
+                group.strip_suffix('}').unwrap_or(group),
+                paths,
+            );
         } else if !part.is_empty() {
             let (path, alias) = part.split_once(" as ").unwrap_or((part, ""));
             let path = format!("{prefix}{path}").trim_end_matches("::self").to_owned();

@@ -25,6 +25,8 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
   nextest Run cargo nextest, and hunt in each test that it starts
   new-test
           Write a generated test from the public methods of a type
+  reproduce
+          Print a finding of a generated test as a plain test
   flaky   Find out what the failure of one test depends on
   hunt    Hunt in the program that cargo run would start
   build   Build with instrumentation
@@ -73,6 +75,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "nextest" => nextest(rest),
         "flaky" => flaky(rest),
         "new-test" => return super::new_test::run(rest),
+        "reproduce" => return super::reproduce::run(rest),
         "select" => select(rest),
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
         cargo_shim::SUBCOMMAND => cargo_shim::run(rest),
@@ -83,7 +86,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::refusal::misused(&format!(
-                "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, flaky, hunt, build, run, select, report, replay, bundle and verify"
+                "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, reproduce, flaky, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };

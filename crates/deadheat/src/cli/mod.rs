@@ -17,6 +17,7 @@ mod last_store;
 pub mod manual;
 mod merge;
 mod new_test;
+mod reproduce;
 mod output;
 mod provenance;
 mod python;

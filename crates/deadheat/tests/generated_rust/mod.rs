@@ -76,6 +76,11 @@ fn a_finding_can_be_repeated_and_accepted(place: &Place) {
     assert!(status == 0 && replay.contains("no serial order"), "{replay}");
     assert!(cargo(place, &["report"]).1.contains("take() -> 0 | take() -> 0"));
     assert_eq!(cargo(place, &["verify", "F1"]).0, 1);
+    let (status, test) = cargo(place, &["reproduce", "F1", "--no-trial"]);
+    assert!(
+        status == 0 && test.contains(".take()") && !test.contains("deadheat_api"),
+        "{test}"
+    );
     assert_eq!(cargo(place, &["bundle", "F1", "-o", "f1.bundle"]).0, 0);
     let (status, replay) = place.run(&["replay", "f1.bundle"]);
     assert!(status == 0 && replay.contains("no serial order"), "{replay}");
@@ -119,9 +124,10 @@ fn correct_structures_are_clean(place: &Place) {
     let (alone, together) = (report("1"), report("8"));
     let tests = alone["tests"].as_array().unwrap();
     assert_eq!(tests.len(), 6);
+    assert!(alone["stats"]["scenarios"]["exhaustive"].as_u64() > Some(50), "{alone}");
     for (test, again) in tests.iter().zip(together["tests"].as_array().unwrap()) {
         assert!(
-            test["status"] == "clean" && test["scenarios"]["exhaustive"].as_u64() > Some(0),
+            test["status"] == "clean" && test["scenarios"]["tried"].as_u64() > Some(0),
             "{test}"
         );
         assert_eq!(test["scenarios"], again["scenarios"]);
@@ -138,6 +144,7 @@ fn each_bug_is_found(place: &Place) {
                 "structures",
                 "--effort",
                 effort,
+                "--fail-fast",
                 "--",
                 "--exact",
                 name,
