@@ -58,6 +58,7 @@ impl Pace for Gate {
     fn before(&self, part: usize, _: bool, holdings: &Holdings) {
         let mut state = lock(&self.state);
         state.holdings[part] = holdings as *const Holdings as usize;
+        self.changed.notify_all();
         drop(
             self.changed
                 .wait_while(state, |state| state.allowed[part] == state.ended[part]),
@@ -144,6 +145,10 @@ impl Serial<'_> {
     fn make_calls(&self, gate: &Gate, log: &Log) -> bool {
         let (scenario, mut order) = (self.scenario, self.order.to_vec());
         let (mut made, mut has_blocked, mut is_hasty) = (Vec::new(), false, false);
+        // A constructor may take longer than a call.
+        drop(gate.wait(self.patience * END_PATIENCE, |state| {
+            state.holdings.iter().any(|at| *at != 0)
+        }));
         loop {
             let is_idle = |state: &State| state.allowed == state.ended;
             let mut state = gate.wait(if is_hasty { HASTE } else { self.patience }, is_idle);

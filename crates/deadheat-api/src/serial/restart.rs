@@ -58,7 +58,7 @@ fn afresh(serial: &Serial<'_>, calls: Vec<Call>, blocked: usize) -> Option<Strin
     let (definition, (sender, receiver)) = (serial.definition.clone(), mpsc::channel());
     let first = &definition.description.operations[calls[0].operation];
     let kind = first.receiver;
-    if first.consumes || !matches!(definition.description.kinds[kind], Kind::Shared | Kind::Cloneable) {
+    if blocked == 0 || first.consumes || !matches!(definition.description.kinds[kind], Kind::Shared | Kind::Cloneable) {
         return None;
     }
     std::thread::spawn(move || {

@@ -109,6 +109,8 @@ private:
     bool make_calls(Order order, Milliseconds patience) {
         std::vector<std::size_t> made;
         bool has_blocked = false, is_hasty = false;
+        // A constructor may take longer than a call.
+        wait(patience * end_patience, [&] { return is_constructed_; });
         for (;;) {
             const auto lock = wait(is_hasty ? haste : Microseconds(patience), [&] { return allowed_ == ended_; });
             has_blocked = has_blocked || allowed_ != ended_;
@@ -164,7 +166,7 @@ private:
         const std::size_t kind = first.operation->receiver;
         const std::string& name = scenario_.calls[calls.back()].operation->name;
         const bool is_await = name.substr(name.rfind('.') + 1) == "await";
-        const bool has_receiver = kind == 0 || test_->kinds[kind].role == Kind::cloneable;
+        const bool has_receiver = holdings_[first.part] && (kind == 0 || test_->kinds[kind].role == Kind::cloneable);
         if (first.operation->consumes || !has_receiver || (calls.size() > 1 && !is_await)) return std::nullopt;
         const auto result = std::make_shared<std::optional<std::string>>();
         std::thread([this, self = shared_from_this(), calls, kind, result, blocked = holdings_[first.part]] {
@@ -182,6 +184,8 @@ private:
     void before(std::size_t part, bool, const Holdings& holdings) override {
         std::unique_lock<std::mutex> lock(mutex_);
         holdings_[part] = &holdings;
+        is_constructed_ = true;
+        changed_.notify_all();
         changed_.wait(lock, [&] { return allowed_[part] != ended_[part]; });
     }
 
@@ -231,7 +235,7 @@ private:
     std::vector<std::size_t> allowed_ = std::vector<std::size_t>(scenario_.suffix() + 1), ended_ = allowed_;
     std::vector<const Holdings*> holdings_ = std::vector<const Holdings*>(allowed_.size());
     std::vector<std::size_t> hasty_;
-    bool keeps_threads_ = false;
+    bool is_constructed_ = false, keeps_threads_ = false;
     /// The run is given up, and a call that still returns goes no further.
     bool is_abandoned_ = false;
 };

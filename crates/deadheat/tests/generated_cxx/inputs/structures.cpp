@@ -302,5 +302,9 @@ TEST(Correct, ThreadNumbers) {
         thread_local ThreadNumber number;
         return ++counts[static_cast<std::size_t>(number.value)];
     };
-    deadheat::Test([] { return std::vector<std::atomic<int>>(16); }).op("bump", bump).run();
+    const auto make_slowly = [] {
+        std::this_thread::sleep_for(std::chrono::seconds(1));
+        return std::vector<std::atomic<int>>(16);
+    };
+    deadheat::Test(make_slowly).op("bump", bump).run();
 }
