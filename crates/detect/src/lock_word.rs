@@ -126,7 +126,7 @@ impl Word {
         }
     }
 
-    /// Whether it is more likely a count than a lock: it was not 0 when it was taken, and has not been given back and taken again.
+    /// Whether it is more likely a count than a lock: it was not 0 when it was acquired, and no release has confirmed it.
     pub fn is_doubtful(&self) -> bool {
         self.standing == Standing::Tentative && self.free != 0
     }
