@@ -11,7 +11,7 @@ use crate::protocol::generate::Generator;
 use crate::protocol::history::History;
 use crate::protocol::scenario::Scenario;
 use crate::protocol::{orders, table};
-use crate::serial::Serial;
+use crate::serial::{Exits, Serial};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -63,7 +63,7 @@ struct Specification<'a> {
 impl Specification<'_> {
     /// None if one of them ends with a blocked call or panics. Without deadheat's clock, such a scenario is not worth its waits.
     fn runs(&mut self, scenario: &Scenario) -> Option<SerialRuns> {
-        let run = |(order, keeps_threads): (Vec<usize>, bool)| {
+        let run = |(order, exits): (Vec<usize>, Exits)| {
             let attempt = |patience| {
                 let log = Log::new(None, scenario.calls().count());
                 let (definition, order) = (self.definition, &order);
@@ -72,7 +72,7 @@ impl Specification<'_> {
                     scenario,
                     order,
                     patience,
-                    keeps_threads,
+                    exits,
                     hasty: &[],
                 }
                 .run(vec![log], || ())
@@ -88,10 +88,10 @@ impl Specification<'_> {
             (history.leaked.is_some() && history.panic().is_none()).then_some(history)
         };
         // The repetition also shows the results that depend on thread numbers.
-        let all = || orders::all(scenario).into_iter().map(|order| (order, false));
+        let all = || orders::all(scenario).into_iter().map(|order| (order, Exits::Early));
         self.known
             .entry(scenario.clone())
-            .or_insert_with(|| all().chain([(orders::first(scenario), true)]).map(run).collect())
+            .or_insert_with(|| all().chain([(orders::first(scenario), Exits::Late)]).map(run).collect())
             .clone()
     }
 }

@@ -20,7 +20,9 @@ pub const SERIAL: &str = "serial";
 pub const PROBE: &str = "probe";
 /// The first word of a request for one serial run. The parts of its [order](orders) follow, and at most one of the next three words.
 pub const ORDER: &str = "order";
-/// Each thread stays alive until all have made their calls.
+/// A call counts as blocked only after a much longer time.
+pub const PATIENT: &str = "patient";
+/// Each thread stays alive until all have made their calls, and other threads have taken the lowest thread numbers.
 pub const ALIVE: &str = "alive";
 /// The run is made twice, by the same main thread.
 pub const TWICE: &str = "twice";

@@ -7,14 +7,16 @@ use crate::log::Log;
 use crate::native;
 use crate::protocol::history::Note;
 use crate::protocol::scenario::Scenario;
-use crate::protocol::{ALIVE, HASTY, ORDER, PROBE, RUN, TWICE, orders};
-use crate::serial::Serial;
+use crate::protocol::{ALIVE, HASTY, ORDER, PATIENT, PROBE, RUN, TWICE, orders};
+use crate::serial::{Exits, Serial};
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The virtual time after which a call counts as blocked. One with a shorter timeout of its own times out in serial runs.
 const PATIENCE: Duration = Duration::from_millis(200);
+/// The same in a [`PATIENT`] run.
+const LONG_PATIENCE: Duration = Duration::from_secs(20);
 /// The exit status of a Rust program that panics.
 const PANICKED: i32 = 101;
 
@@ -41,6 +43,9 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
     let mut lines = request.lines();
     let words = Vec::from_iter(lines.next().unwrap_or_default().split_whitespace());
     let mode = words.first().copied();
+    if mode.is_some() {
+        print_panics();
+    }
     let mut lists = words.split(|word| *word == HASTY);
     let mut numbers = || Vec::from_iter(lists.next().into_iter().flatten().filter_map(|word| word.parse().ok()));
     let (order, hasty): (Vec<usize>, _) = (numbers(), numbers());
@@ -53,7 +58,6 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
         );
         let orders = match mode {
             Some(RUN) => {
-                print_panics();
                 begin();
                 Execution {
                     definition: &definition,
@@ -74,8 +78,16 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
                 definition: &definition,
                 scenario: &scenario,
                 order,
-                patience: PATIENCE,
-                keeps_threads: words.contains(&ALIVE),
+                patience: if words.contains(&PATIENT) {
+                    LONG_PATIENCE
+                } else {
+                    PATIENCE
+                },
+                exits: if words.contains(&ALIVE) {
+                    Exits::Late
+                } else {
+                    Exits::Early
+                },
                 hasty: &hasty,
             };
             serial.run(
@@ -91,7 +103,7 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
     Ok(())
 }
 
-/// The test harness would keep a panic's message until the test has ended.
+/// The test harness would keep a panic's message until the test has ended. Its hook also prints a thread id, which differs between runs.
 fn print_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let name = std::thread::current().name().unwrap_or("<unnamed>").to_owned();

@@ -77,6 +77,17 @@ impl Pace for Gate {
     }
 }
 
+/// When the threads of a run end. Libraries number their threads, and reuse the numbers of those that have ended.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Exits {
+    /// Each after its last call.
+    Early,
+    /// When all have made their calls. Under deadheat, the threads of another run first take the lowest free numbers.
+    Late,
+    /// Never, as in that other run.
+    Never,
+}
+
 /// Serial runs of one order.
 pub(crate) struct Serial<'a> {
     pub definition: &'a Arc<Definition>,
@@ -84,8 +95,7 @@ pub(crate) struct Serial<'a> {
     pub order: &'a [usize],
     /// A call counts as blocked after this time.
     pub patience: Duration,
-    /// Whether each thread stays alive until all have made their calls.
-    pub keeps_threads: bool,
+    pub exits: Exits,
     /// See [`HASTY`](crate::protocol::HASTY).
     pub hasty: &'a [usize],
 }
@@ -100,7 +110,7 @@ impl Serial<'_> {
                 allowed: vec![0; parts],
                 ended: vec![0; parts],
                 holdings: vec![0; parts],
-                keeps_threads: self.keeps_threads,
+                keeps_threads: self.exits != Exits::Early,
                 ..State::default()
             }),
             changed: Condvar::new(),
@@ -145,6 +155,8 @@ impl Serial<'_> {
     fn make_calls(&self, gate: &Gate, log: &Log) -> bool {
         let (scenario, mut order) = (self.scenario, self.order.to_vec());
         let (mut made, mut has_blocked, mut is_hasty) = (Vec::new(), false, false);
+        // Without deadheat, all runs share a process, in which threads that never end would pile up.
+        let mut must_take_numbers = self.exits == Exits::Late && matches!(log, Log::Tool(..));
         // A constructor may take longer than a call.
         drop(gate.wait(self.patience * END_PATIENCE, |state| {
             state.holdings.iter().any(|at| *at != 0)
@@ -154,6 +166,12 @@ impl Serial<'_> {
             let mut state = gate.wait(if is_hasty { HASTE } else { self.patience }, is_idle);
             has_blocked |= !is_idle(&state);
             let has_ended = |part: usize| state.ended[part] == scenario.parts[part].len();
+            if has_ended(0) && std::mem::take(&mut must_take_numbers) {
+                drop(state);
+                let (exits, log) = (Exits::Never, Log::new(None, scenario.calls().count()));
+                Serial { exits, ..*self }.run(vec![log], || {});
+                continue;
+            }
             let may_begin = |part: &usize| {
                 let awaited = if *part == scenario.suffix() {
                     *part
@@ -163,8 +181,12 @@ impl Serial<'_> {
                 state.allowed[*part] == state.ended[*part] && (0..awaited).all(has_ended)
             };
             let next = order.iter().position(may_begin).map(|at| order.remove(at));
-            if (0..scenario.suffix()).all(has_ended) && std::mem::take(&mut state.keeps_threads) {
-                gate.changed.notify_all();
+            if (0..scenario.suffix()).all(has_ended) {
+                if self.exits == Exits::Never {
+                    return false;
+                } else if std::mem::take(&mut state.keeps_threads) {
+                    gate.changed.notify_all();
+                }
             }
             let Some(part) = next else {
                 if std::mem::take(&mut is_hasty) {

@@ -200,6 +200,12 @@ impl Channel {
 }
 
 impl Finding {
+    /// Its place in a report: by verdict, except that a result that is only not atomic follows all other real findings.
+    pub fn rank(&self) -> impl Ord + use<> {
+        let is_minor = self.accesses.is_empty() && self.scenario.as_ref().is_some_and(|own| own.only_not_atomic);
+        (Reverse(self.verdict.min(Verdict::Real)), is_minor, Reverse(self.verdict))
+    }
+
     /// What another test's hunt recognises it by. The end of a failure's fingerprint is only known when that hunt is over.
     pub fn known_as(&self) -> impl Iterator<Item = String> + use<> {
         let family = self.fingerprint.get(..FAMILY_DIGITS).filter(|_| self.accesses.is_empty());

@@ -48,8 +48,7 @@ impl Report {
     /// Assigns the causes, and puts harmful findings first, then real, then suspected ones, each in order of their ids.
     pub fn sort(&mut self) {
         cause::assign(&mut self.findings);
-        self.findings
-            .sort_by_key(|f| (std::cmp::Reverse(f.verdict), f.number(), f.id.clone()));
+        self.findings.sort_by_key(|f| (f.rank(), f.number(), f.id.clone()));
     }
 
     /// How many findings have at least this verdict. The entries of one cause count once.

@@ -74,10 +74,16 @@ fn observed(text: String) -> Hint {
 /// The hints of a proven finding. `others` are the further entries with its cause.
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
     let further = others.iter().filter_map(|other| other.scenario.as_ref());
+    // No structure is meant to allow a race or a use of freed memory.
     let exemption = finding
         .scenario
         .as_ref()
-        .filter(|_| finding.accesses.is_empty())
+        .filter(|_| {
+            [finding]
+                .iter()
+                .chain(others)
+                .all(|entry| entry.accesses.is_empty() && entry.freed.is_none())
+        })
         .and_then(|scenario| scenario.hint(further));
     remedies(finding, others)
         .into_iter()

@@ -100,9 +100,10 @@ pub fn kind(kind: FindingKind) -> &'static str {
 pub fn title(finding: &Finding) -> &'static str {
     let violation = finding.scenario.as_ref().and_then(|scenario| scenario.violation);
     if let Some(title) = violation.filter(|_| finding.accesses.is_empty()).and_then(|violation| violation.title()) {
-        return title;
+        return if finding.freed.is_some() { harm(HarmKind::UseAfterFree) } else { title };
     }
     match (&finding.harm, &finding.freed) {
+        (_, Some(_)) if violation.is_some() && finding.accesses.is_empty() => kind(FindingKind::LostWakeup),
         (Some(told), Some(_)) if finding.kind == FindingKind::Crash => harm(told.kind),
         _ => kind(finding.kind),
     }

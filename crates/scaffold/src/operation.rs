@@ -192,6 +192,13 @@ impl Writer<'_> {
         }
         let kind = if call.consumes() { "consume" } else { "op" };
         let plain = call.lines(kind, comparable(self.catalog, &call.expression, &function.output));
+        // Rustdoc does not describe the traits of a type that its crate does not export, so only the compiler knows whether that is a future.
+        if self.is_undescribed(&function.output)
+            && !is_guard(&function.output)
+            && let Ok(future) = self.future(owner, &call, &Type::Other)
+        {
+            return Ok(vec![future.or(plain)]);
+        }
         if call.consumes() {
             return Ok(vec![plain]);
         }
@@ -278,6 +285,13 @@ impl Writer<'_> {
         }
     }
 
+    fn is_undescribed(&self, output: &Type) -> bool {
+        let is_bare = |instance: Instance| instance.methods(self.catalog).is_empty() && !instance.implements("Debug");
+        matches!(output, Type::Named(..))
+            && output.standard().is_none()
+            && Instance::of(self.catalog, output).is_none_or(is_bare)
+    }
+
     fn awaits_guards(&self, owner: &Owner) -> bool {
         let mut outputs = owner.methods.iter().filter_map(|method| self.awaited(&method.function));
         outputs
@@ -301,6 +315,9 @@ impl Writer<'_> {
             Receiver::Exclusive | Receiver::Owned if owner.role == Role::Shared => "it needs exclusive access",
             _ if function.output == Type::Pointer => "it returns an address",
             _ if is_contended_lookup(owner, function) => "it fails under contention, which needs `may_fail`",
+            Receiver::Owned if self.awaited(function).is_some() && has_borrowing_variant(owner, function) => {
+                "its future also drops the handle, which is a second step"
+            }
             _ if is_tuning => "it concerns memory or configuration",
             _ if takes_items && is_iterator() => "its iterator takes items in several steps",
             _ => return None,
@@ -337,6 +354,12 @@ fn is_contended_lookup(owner: &Owner, function: &Function) -> bool {
         && waiting.is_some_and(|waiting| {
             wrapped.first() == Some(&waiting.output) || function.output.name().starts_with("Try")
         })
+}
+
+/// Whether the same can be done with a reference, as `recv_async` does for `into_recv_async`.
+fn has_borrowing_variant(owner: &Owner, function: &Function) -> bool {
+    let stem = function.name.strip_prefix("into_");
+    owner.methods.iter().any(|other| stem == Some(&other.function.name))
 }
 
 /// Whether a method only reports a flag or a number.

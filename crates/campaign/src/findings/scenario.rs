@@ -1,7 +1,7 @@
 //! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
 
 use deadheat_api::protocol::check::{Specification, Verdict, is_failure};
-use deadheat_api::protocol::description::{Description, Domain};
+use deadheat_api::protocol::description::{Description, Domain, Operation};
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::orders;
 use deadheat_confirm::{Executed, Run, Stage};
@@ -12,6 +12,8 @@ use std::collections::BTreeSet;
 /// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
 const MAX_ALLOWED: usize = 64;
 const MAX_EXEMPTIONS: usize = 2;
+/// A caller does not try again after a result with one of these parts, so a value that is still there is lost.
+const FINAL_FAILURES: [&str; 4] = ["Disconnected", "Closed", "(RecvError", "(SendError"];
 
 /// What the serial runs have against a run.
 pub fn violation(run: &Run) -> Option<Violation> {
@@ -103,7 +105,14 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     let (test, history) = (&executed.test.description, &executed.history);
     let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
     let operations = Vec::from_iter(executed.scenario.calls().map(|(_, call)| call.operation));
+    // A key that a lookup misses is a lost value to its caller.
+    let is_lookup = |operation: &Operation| {
+        let has_key = operation.arguments.iter().any(|domain| *domain != Domain::Unique);
+        has_key && !operation.name.contains("try_")
+    };
     let is_harmless = |number: &usize| match &history.entries[*number].outcome {
+        _ if is_lookup(&test.operations[operations[*number]]) => false,
+        history::Outcome::Returned(result) if FINAL_FAILURES.iter().any(|word| result.contains(word)) => false,
         history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
             let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
             is_failure(result) || alike.all(|call| only_observes(stage, executed, call))
@@ -197,7 +206,8 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
 pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
     let (test, violation) = (&executed.test.description, violation(run));
     // A call may also stay blocked because another has failed without a reason.
-    let only_not_atomic = violation.is_some_and(|own| own != Violation::Leak) && not_atomic(stage, executed).is_some();
+    let may_be_minor = violation.is_some_and(|own| own != Violation::Leak) && finding.freed.is_none();
+    let only_not_atomic = may_be_minor && not_atomic(stage, executed).is_some();
     let violation = violation.map(|own| {
         if only_not_atomic {
             Violation::NotLinearizable

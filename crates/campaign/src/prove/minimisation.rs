@@ -199,7 +199,10 @@ pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Resu
     if shortened(minimiser, bad)? {
         return Ok(None);
     }
-    let Some(averting) = averting(minimiser, &bad.outcome, &good.plan, &good.run)? else {
+    // The `cause` follows from the passing run, so that run should not depend on the seed or on the order of the search.
+    let walk = best_walk(minimiser, &bad.shown.plan, |run| Outcome::of(run) == Outcome::of(&good.run))?;
+    let (plan, run) = walk.as_ref().map_or((&good.plan, &good.run), |(plan, run)| (plan, run));
+    let Some(averting) = averting(minimiser, &bad.outcome, plan, run)? else {
         return Ok(None);
     };
     if let Some(failing) = minimiser.minimise(&bad.shown.plan, &bad.shown.run, &Showing::Ends(bad.end()))? {

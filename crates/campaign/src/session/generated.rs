@@ -5,6 +5,8 @@
 
 mod driver;
 mod lead;
+mod leads;
+mod omissions;
 mod searcher;
 
 use super::collector::Collector;

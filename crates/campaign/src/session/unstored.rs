@@ -48,7 +48,7 @@ impl Unstored {
         let last_stored = store.and_then(|store| store.last_label().ok()).unwrap_or(0);
         let (mut used, mut last) = (HashSet::new(), last_stored);
         let mut commands = BTreeMap::new();
-        findings.sort_by_key(|finding| (std::cmp::Reverse(finding.verdict), finding.number()));
+        findings.sort_by_key(|finding| (finding.rank(), finding.number()));
         for finding in findings {
             let label = store.and_then(|store| store.known_label(&finding.fingerprint).ok()?);
             finding.id = label.unwrap_or_else(|| {

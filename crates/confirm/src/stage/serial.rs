@@ -9,7 +9,7 @@ use crate::outcome::Outcome;
 use deadheat_api::protocol::check::{SerialRuns, Specification, differences};
 use deadheat_api::protocol::history::History;
 use deadheat_api::protocol::scenario::Scenario;
-use deadheat_api::protocol::{ALIVE, HASTY, ORDER, SERIAL, TWICE, orders};
+use deadheat_api::protocol::{ALIVE, HASTY, ORDER, PATIENT, SERIAL, TWICE, orders};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::scenario::Values;
@@ -26,7 +26,16 @@ struct Kept {
     runs: HashMap<Values, Option<SerialRuns>>,
     histories: usize,
     /// The numbers of the tests and operations whose results were not compared.
-    varying: BTreeSet<(u32, usize)>,
+    varying: BTreeSet<(u32, Variation, usize)>,
+}
+
+/// Why results differ between serial runs of the same order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Variation {
+    /// They differ in a repetition.
+    Repetition,
+    /// They differ if the threads have other numbers.
+    ThreadNumbers,
 }
 
 /// What a stage knows of serial runs.
@@ -122,21 +131,38 @@ impl Serial<'_> {
         all.map(|order| self.run(scenario, &order, &[])).collect()
     }
 
-    /// The operations whose results had to be left out of a comparison so far.
-    pub fn uncompared(&self) -> Vec<usize> {
+    /// The operations whose results have varied so far for this reason.
+    pub fn uncompared(&self, reason: Variation) -> Vec<usize> {
         let kept = self.kept();
-        let own = kept.varying.iter().filter(|(test, _)| *test == self.test.number);
-        own.map(|(_, operation)| *operation).collect()
+        let own = kept
+            .varying
+            .iter()
+            .filter(|(test, own, _)| (*test, *own) == (self.test.number, reason));
+        own.map(|(.., operation)| *operation).collect()
     }
 
-    /// The results that differ in a repetition, or if the threads stay alive.
-    fn varying_in_single_runs(mut self, scenario: &Scenario) -> Vec<usize> {
-        let (first, mut varying) = (orders::first(scenario), Vec::new());
-        if let Some([one, other]) = self.in_order(scenario, &first, TWICE).as_deref() {
-            varying.extend(differences(scenario, one, other));
+    fn note(&self, reason: Variation, varying: &[usize]) {
+        let numbered = varying.iter().map(|operation| (self.test.number, reason, *operation));
+        self.kept().varying.extend(numbered);
+    }
+
+    fn varying_in_repetition(&mut self, scenario: &Scenario) -> Vec<usize> {
+        if !self.has_single_runs() {
+            return (|scenario: &Scenario| self.all(scenario)).varying(scenario);
         }
-        for order in [first, orders::last(scenario)] {
-            let alive = self.in_order(scenario, &order, ALIVE);
+        match self.in_order(scenario, &orders::first(scenario), TWICE).as_deref() {
+            Some([one, other]) => differences(scenario, one, other),
+            _ => Vec::new(),
+        }
+    }
+
+    fn varying_with_thread_numbers(&mut self, scenario: &Scenario) -> Vec<usize> {
+        let mut varying = Vec::new();
+        for order in [orders::first(scenario), orders::last(scenario)] {
+            let alive = self
+                .has_single_runs()
+                .then(|| self.in_order(scenario, &order, ALIVE))
+                .flatten();
             if let (Some(one), Some([other])) = (self.run(scenario, &order, &[]), alive.as_deref()) {
                 varying.extend(differences(scenario, &one, other));
             }
@@ -158,13 +184,24 @@ impl Specification for Serial<'_> {
         }
     }
 
+    fn run_patiently(&mut self, scenario: &Scenario, order: &[usize]) -> Option<History> {
+        let runs = self
+            .has_single_runs()
+            .then(|| self.in_order(scenario, order, PATIENT))??;
+        runs.first().cloned()
+    }
+
+    /// If a result depends on thread numbers, so may the state that any other call sees.
     fn varying(&mut self, scenario: &Scenario) -> Vec<usize> {
-        let varying = match self.has_single_runs() {
-            true => self.varying_in_single_runs(scenario),
-            false => (|scenario: &Scenario| self.all(scenario)).varying(scenario),
-        };
-        let numbered = varying.iter().map(|operation| (self.test.number, *operation));
-        self.kept().varying.extend(numbered);
-        varying
+        let (repeated, numbered) = (
+            self.varying_in_repetition(scenario),
+            self.varying_with_thread_numbers(scenario),
+        );
+        self.note(Variation::Repetition, &repeated);
+        self.note(Variation::ThreadNumbers, &numbered);
+        match numbered.is_empty() {
+            true => repeated,
+            false => scenario.calls().map(|(_, call)| call.operation).collect(),
+        }
     }
 }

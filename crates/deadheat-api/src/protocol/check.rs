@@ -19,6 +19,11 @@ pub trait Specification {
     /// The run with this order and these [hasty](super::HASTY) calls. None if it crashes or does not end.
     fn run(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History>;
 
+    /// The [patient](super::PATIENT) run with this order, if there can be one.
+    fn run_patiently(&mut self, _scenario: &Scenario, _order: &[usize]) -> Option<History> {
+        None
+    }
+
     /// The operations whose results depend on more than the order, as addresses and thread numbers do.
     fn varying(&mut self, scenario: &Scenario) -> Vec<usize>;
 }
@@ -36,6 +41,15 @@ impl<F: FnMut(&Scenario) -> Option<SerialRuns>> Specification for F {
         let both = runs.first().zip(runs.last());
         both.map_or_else(Vec::new, |(first, again)| differences(scenario, first, again))
     }
+}
+
+/// How long a serial run waits for its calls.
+#[derive(Clone, Copy)]
+enum Pace<'a> {
+    /// With these hasty calls.
+    Usual(&'a [usize]),
+    /// A call that only takes long, as with a calibration or a long timeout, does not count as blocked.
+    Patient,
 }
 
 /// Subsets of failed calls are tried for this many. With more, only none and all are.
@@ -125,10 +139,11 @@ impl Check<'_> {
         };
         let hasty = Vec::from_iter((0..self.history.entries.len()).filter(has_succeeded));
         // Few orders keep real time, and one of them explains most histories.
-        let stages = [(true, &[][..]), (true, &hasty), (false, &[]), (false, &hasty)];
-        let stages = stages.into_iter().take(if self.is_real_time { 2 } else { 4 });
+        let paces = [Pace::Usual(&[]), Pace::Usual(&hasty), Pace::Patient].into_iter();
+        let stages = [true, false].into_iter().take(if self.is_real_time { 1 } else { 2 });
+        let stages = stages.flat_map(|is_real_time| paces.clone().map(move |pace| (is_real_time, pace)));
         let mut attempts = stages.flat_map(|stage| scenarios.iter().map(move |scenario| (scenario, stage)));
-        let found = attempts.find(|&(scenario, (is_real_time, hasty))| {
+        let found = attempts.find(|&(scenario, (is_real_time, pace))| {
             let history = self.history;
             Fitting {
                 scenario,
@@ -136,8 +151,15 @@ impl Check<'_> {
                 is_real_time,
             }
             .any(&mut |order| {
-                let run = serial.run(scenario, order, hasty).filter(|run| run.panic().is_none());
-                *is_unknown |= run.is_none() && hasty.is_empty();
+                let run = match pace {
+                    Pace::Usual(hasty) => serial.run(scenario, order, hasty),
+                    Pace::Patient => serial
+                        .run(scenario, order, &[])
+                        .filter(|usual| history.returns_from_a_call_that_blocks_in(usual))
+                        .and_then(|_| serial.run_patiently(scenario, order)),
+                };
+                let run = run.filter(|run| run.panic().is_none());
+                *is_unknown |= run.is_none() && matches!(pace, Pace::Usual([]));
                 run.is_some_and(|run| self.is_explained_by(&run, scenario, varying))
             })
         });

@@ -128,7 +128,8 @@ pub fn steps(calls: &[Call], test: &Description) -> usize {
     receivers.filter(|kind| !test.is_guard(*kind)).count()
 }
 
-/// The valid scenarios with a thread, a step or a call less, or with the first constructor. Those that remove most come first.
+/// The valid scenarios with a thread, a step or a call less, with the first constructor, or with a thread's first step in the prefix.
+/// Those that remove most come first.
 pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
     let mut all = Vec::from_iter((scenario.constructor > 0).then(|| Scenario {
         constructor: 0,
@@ -150,6 +151,19 @@ pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
             }
         }
     }
+    all.extend((1..scenario.suffix()).filter_map(|part| with_step_in_prefix(scenario, part, test)));
     all.sort_by_key(|less| less.calls().count());
     all
+}
+
+fn with_step_in_prefix(scenario: &Scenario, part: usize, test: &Description) -> Option<Scenario> {
+    (1..=scenario.parts[part].len()).find_map(|count| {
+        let mut moved = scenario.clone();
+        let calls = Vec::from_iter(moved.parts[part].drain(..count));
+        moved.parts[0].extend(calls);
+        if moved.parts[part].is_empty() {
+            moved.parts.remove(part);
+        }
+        (moved.threads().len() > 1 && moved.is_valid(test)).then_some(moved)
+    })
 }

@@ -119,6 +119,12 @@ impl History {
         self.entries.iter().any(|entry| entry.outcome == Outcome::Pending)
     }
 
+    /// Whether a call that returned here stays pending in the other history.
+    pub fn returns_from_a_call_that_blocks_in(&self, other: &History) -> bool {
+        let mut both = self.entries.iter().zip(&other.entries);
+        both.any(|(own, other)| own.returned.is_some() && other.outcome == Outcome::Pending)
+    }
+
     /// The number and the message of the first call that panicked.
     pub fn panic(&self) -> Option<(usize, &str)> {
         self.entries

@@ -309,3 +309,15 @@ fn the_place_to_fix_is_shown_behind_wrappers_and_harmless_reads() {
         &["(add_child at hidden.cpp:38", "(close_all at hidden.cpp:45"],
     );
 }
+
+#[test]
+fn one_mutex_across_an_update_is_recommended_only_if_it_covers_every_access() {
+    let hunt = hunter("split.cpp", include_str!("split_updates.cpp"));
+    let across = "hold one mutex across both";
+    assert_has(&advice(&hunt("alone")).concat(), &["the read at split.cpp:10", across]);
+    for mode in ["third", "calls"] {
+        let report = hunt(mode);
+        assert!(report.contains("data race") && !report.contains(across), "{report}");
+    }
+    assert_has(&advice(&hunt("destroyed")).concat(), &["keep it alive until"]);
+}

@@ -65,6 +65,23 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
             assert!(report.contains(part), "{name}: no {part:?} in {report}");
         }
     }
+
+    // A race is found behind one that is reported, and behind one that is suppressed.
+    place.write("known.supp", "race:TwoRaces::count\n");
+    for (options, count) in [(&[][..], "2 real"), (&["--suppressions", "known.supp"], "1 real")] {
+        let common = [
+            "test",
+            "./structures",
+            "--filter",
+            "Hidden",
+            "--budget",
+            "10m",
+            "--store",
+            count,
+        ];
+        let (_, report) = place.run(&[&common, options].concat());
+        assert!(report.contains(count) && report.contains("TwoRaces::add"), "{report}");
+    }
 }
 
 #[test]

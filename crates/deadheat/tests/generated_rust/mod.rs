@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 const SOURCE: &str = include_str!("inputs/structures.rs");
 
 /// Each faulty test, and parts of its report.
-const FAULTS: [(&str, &[&str]); 4] = [
+const FAULTS: [(&str, &[&str]); 6] = [
     (
         "lost_update",
         &[
@@ -19,6 +19,8 @@ const FAULTS: [(&str, &[&str]); 4] = [
     ("contended", &["`.may_fail(\"try_increment\", \"false\")`"]),
     ("lost_wake_up", &["harmful lost wakeup", "does not return"]),
     ("leak", &["harmful leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
+    ("two_permits", &["harmful lost wakeup", "acquire(), does not return"]),
+    ("wakes_one_waiter", &["should have woken", "`.may_block(\"wait\")`"]),
 ];
 
 fn cargo(place: &Place, arguments: &[&str]) -> (i32, String) {
@@ -123,7 +125,7 @@ fn correct_structures_are_clean(place: &Place) {
     };
     let (alone, together) = (report("1"), report("8"));
     let tests = alone["tests"].as_array().unwrap();
-    assert_eq!(tests.len(), 6);
+    assert_eq!(tests.len(), 8);
     assert!(alone["stats"]["scenarios"]["exhaustive"].as_u64() > Some(50), "{alone}");
     for (test, again) in tests.iter().zip(together["tests"].as_array().unwrap()) {
         assert!(
@@ -158,6 +160,11 @@ fn each_bug_is_found(place: &Place) {
             assert!(report.contains(part), "{name}: no {part:?} in {report}");
         }
     }
+    let (status, report) = test("forbids_nesting", "quick");
+    assert!(
+        status == 0 && report.contains("while its thread holds a guard"),
+        "{report}"
+    );
     let (_, report) = test("serial_panic", "quick");
     assert!(
         report.contains("1 failed by itself") && report.contains("`pop()` panics: it is empty"),

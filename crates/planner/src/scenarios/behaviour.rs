@@ -12,6 +12,7 @@ struct Behaviour {
     results: BTreeSet<String>,
     blocks: bool,
     has_effect: bool,
+    changes_new_structure: bool,
 }
 
 #[derive(Debug)]
@@ -23,6 +24,7 @@ impl Behaviours {
             has_effect: operation.consumes
                 || operation.produces.is_some()
                 || operation.arguments.contains(&Domain::Unique),
+            changes_new_structure: operation.arguments.contains(&Domain::Unique),
             ..Behaviour::default()
         };
         Behaviours(test.operations.iter().map(of).collect())
@@ -31,6 +33,11 @@ impl Behaviours {
     /// Whether it takes or makes something, has no result, has blocked, or has changed the result of another call.
     pub fn has_effect(&self, operation: usize) -> bool {
         self.0[operation].has_effect
+    }
+
+    /// Whether it adds a value, or has had an effect without a prefix.
+    pub fn changes_new_structure(&self, operation: usize) -> bool {
+        self.0[operation].changes_new_structure
     }
 
     pub fn blocks(&self, operation: usize) -> bool {
@@ -70,7 +77,12 @@ impl Behaviours {
                 let entries = &run.entries[scenario.start_of(other)..scenario.start_of(other + 1)];
                 Vec::from_iter(entries.iter().map(|entry| entry.outcome.clone()))
             };
-            self.0[scenario.parts[part][0].operation].has_effect |= outcomes(first) != outcomes(last);
+            let (behaviour, has_effect) = (
+                &mut self.0[scenario.parts[part][0].operation],
+                outcomes(first) != outcomes(last),
+            );
+            behaviour.has_effect |= has_effect;
+            behaviour.changes_new_structure |= has_effect && scenario.parts[0].is_empty();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Random scenarios of a given size, and the suffix that observes a scenario's final state.
+//! Candidates of a given size, and the suffix that observes a scenario's final state.
 
 use super::behaviour::Behaviours;
 use super::pairs::Probe;
@@ -21,6 +21,17 @@ const ATTEMPTS: usize = 8;
 const FILLED: usize = 4;
 const FILL_COUNTS: [usize; 10] = [2, 3, 4, 7, 8, 15, 16, 30, 31, 32];
 const SUFFIX_STEPS: usize = 3;
+/// The longest prefix after which all pairs of operations are tried in turn.
+const MAX_PAIR_PREFIX: usize = 2;
+/// One of this many of those prefixes may do something else than add values.
+const OTHER_PREFIX: usize = 4;
+
+fn least(domain: &Domain) -> u8 {
+    match domain {
+        Domain::Range(first, _) => *first,
+        Domain::Unique => 0,
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct Candidates<'a> {
@@ -29,6 +40,8 @@ pub(super) struct Candidates<'a> {
     seen: HashSet<Scenario>,
     /// The scenarios that are worth growing, without their suffixes.
     parents: Vec<Scenario>,
+    /// For each length of the prefix, the constructors and pairs of operations that have yet to get their turn, the next one last.
+    pairs: [Vec<(usize, [usize; 2])>; MAX_PAIR_PREFIX + 1],
     pub behaviours: Behaviours,
 }
 
@@ -39,6 +52,7 @@ impl<'a> Candidates<'a> {
             generator: Generator::new(test, seed),
             seen: HashSet::new(),
             parents: Vec::new(),
+            pairs: Default::default(),
             behaviours: Behaviours::new(test),
         }
     }
@@ -46,9 +60,9 @@ impl<'a> Candidates<'a> {
     /// Scenarios of one thread that show which operations have an effect.
     pub fn survey(&mut self) -> Vec<Scenario> {
         let test = self.test;
-        let steps = (0..test.operations.len()).filter(|operation| !test.is_guard(test.operations[*operation].receiver));
-        let (mut changing, unknown): (Vec<usize>, Vec<usize>) =
-            steps.partition(|operation| self.behaviours.has_effect(*operation));
+        let (mut changing, unknown): (Vec<usize>, Vec<usize>) = self
+            .steps()
+            .partition(|operation| self.behaviours.has_effect(*operation));
         // Those that take a value probably add it.
         changing.sort_by_key(|operation| test.operations[*operation].arguments.is_empty());
         let (mut all, prefixes) = (
@@ -61,14 +75,7 @@ impl<'a> Candidates<'a> {
             scenario.parts[0].extend(prefix.into_iter().flat_map(|prefix| self.generator.step(*prefix)));
             scenario.parts[1] = vec![self.generator.step(operation); 2].concat();
             for call in scenario.parts.iter_mut().flatten() {
-                let first = |domain: &Domain| {
-                    if let Domain::Range(first, _) = domain {
-                        *first
-                    } else {
-                        0
-                    }
-                };
-                call.arguments = test.operations[call.operation].arguments.iter().map(first).collect();
+                call.arguments = test.operations[call.operation].arguments.iter().map(least).collect();
             }
             all.extend(scenario.is_valid(test).then(|| scenario.normalised(test)));
         }
@@ -79,8 +86,12 @@ impl<'a> Candidates<'a> {
     pub fn new_ones(&mut self, size: usize, count: usize) -> Vec<Scenario> {
         let mut fresh = Vec::new();
         for attempt in 0..count * ATTEMPTS {
-            let grown = (attempt % 2 == 1).then(|| self.child(size)).flatten();
-            let scenario = grown
+            let scenario = match attempt % 3 {
+                0 => self.next_pair(size),
+                1 => self.child(size),
+                _ => None,
+            };
+            let scenario = scenario
                 .or_else(|| self.random(size))
                 .map(|scenario| self.filled(scenario).normalised(self.test));
             let is_small = |scenario: &Scenario| {
@@ -96,6 +107,78 @@ impl<'a> Candidates<'a> {
             }
         }
         fresh
+    }
+
+    /// Two calls with the same key in two threads, after a prefix that changes the structure. Most known bugs have this shape.
+    fn next_pair(&mut self, size: usize) -> Option<Scenario> {
+        let (test, prefix) = (self.test, Some(size - 2).filter(|prefix| *prefix <= MAX_PAIR_PREFIX)?);
+        if self.pairs[prefix].is_empty() {
+            self.pairs[prefix] = self.all_pairs();
+        }
+        let (constructor, pair) = self.pairs[prefix].pop()?;
+        let mut changing = Vec::from_iter(
+            self.steps()
+                .filter(|operation| self.behaviours.changes_new_structure(*operation)),
+        );
+        let adds = |operation: &usize| test.operations[*operation].arguments.contains(&Domain::Unique);
+        if changing.iter().any(adds) && self.generator.below(OTHER_PREFIX) > 0 {
+            changing.retain(adds);
+        }
+        let mut scenario = Scenario {
+            constructor,
+            ..Scenario::empty(2)
+        };
+        // The last use of a handle is often followed by its drop, which may close the structure.
+        let ends = |own: &usize| test.operations[*own].name.ends_with(".drop");
+        let first = self.generator.below(2);
+        let drop = self
+            .steps()
+            .filter(ends)
+            .find(|own| test.operations[*own].receiver == test.operations[pair[first]].receiver);
+        let drop = drop.filter(|_| prefix > 0 && self.generator.below(2) == 0);
+        for _ in usize::from(drop.is_some())..prefix {
+            let operation = *changing.get(self.generator.below(changing.len()))?;
+            scenario.parts[0].extend(self.generator.step(operation));
+        }
+        // A later call of the prefix keeps its random key.
+        let colliding = scenario.parts[0].len().min(1);
+        (scenario.parts[1], scenario.parts[2]) = (self.generator.step(pair[0]), self.generator.step(pair[1]));
+        scenario.parts[1 + first].extend(drop.into_iter().flat_map(|drop| self.generator.step(drop)));
+        let (prefix, threads) = scenario.parts.split_first_mut()?;
+        for call in prefix[..colliding].iter_mut().chain(threads.iter_mut().flatten()) {
+            let mut arguments = call
+                .arguments
+                .iter_mut()
+                .zip(&test.operations[call.operation].arguments);
+            if let Some((key, domain)) = arguments.find(|(_, domain)| **domain != Domain::Unique) {
+                *key = least(domain);
+            }
+        }
+        scenario.is_valid(test).then_some(scenario)
+    }
+
+    /// The operations with which a step can begin.
+    fn steps(&self) -> impl Iterator<Item = usize> + use<'a> {
+        let test = self.test;
+        (0..test.operations.len()).filter(|operation| !test.is_guard(test.operations[*operation].receiver))
+    }
+
+    /// An operation beside itself gets its turn first. One beside an observer gets only one constructor in each round.
+    fn all_pairs(&mut self) -> Vec<(usize, [usize; 2])> {
+        let mut pairs = Vec::new();
+        let (steps, constructors) = (Vec::from_iter(self.steps()), self.test.constructors.len() + 1);
+        for (at, &a) in steps.iter().enumerate() {
+            for &b in &steps[at..] {
+                match [a, b].map(|own| self.behaviours.has_effect(own)) {
+                    [true, true] => pairs.extend((0..constructors).map(|constructor| (constructor, [a, b]))),
+                    [false, false] => {}
+                    _ => pairs.push((self.generator.below(constructors), [a, b])),
+                }
+            }
+        }
+        (1..pairs.len()).for_each(|at| pairs.swap(at, self.generator.below(at + 1)));
+        pairs.sort_by_key(|(_, [a, b])| a == b);
+        pairs
     }
 
     fn random(&mut self, size: usize) -> Option<Scenario> {

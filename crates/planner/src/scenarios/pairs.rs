@@ -2,18 +2,22 @@
 //!
 //! A call's *path* is its operation, its number of scheduling points, and its result without numbers. That separates an insertion from
 //! a replacement, or a push into an empty queue from one into a full queue, and needs no coverage of the code.
+//! Its *shape* is the path without the operation. Variants of an operation, such as `get` and `contains`, mostly run the same code and
+//! have one shape, so a new pair of shapes counts most.
 
 use super::behaviour::Behaviours;
+use deadheat_api::protocol::check::is_failure;
 use deadheat_api::protocol::description::{Description, Domain};
-use deadheat_api::protocol::history::{Entry, History, Outcome};
+use deadheat_api::protocol::history::{Entry, History, Outcome, SKIPPED};
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The weights of a new pair of operations, of a new pair of paths, and of a new combination with a third call.
-const OPERATIONS: u32 = 16;
-const PATHS: u32 = 4;
+/// The weights of a new pair of shapes, of operations and of paths, and of a new combination with a third call.
+const SHAPES: u32 = 16;
+const OPERATIONS: u32 = 4;
+const PATHS: u32 = 2;
 const TRIPLE: u32 = 2;
-/// A call counts this many times if its path depends on which thread runs first.
+/// A call counts this many times if its path or its result depends on which thread runs first.
 const DEPENDENT: u32 = 3;
 /// A combination counts this many times less for each call that only observes.
 const OBSERVER: u32 = 4;
@@ -62,16 +66,9 @@ struct Concurrent {
     key: Option<u8>,
     /// Its path in each run, ascending.
     paths: Vec<u64>,
-}
-
-impl Concurrent {
-    fn factor(&self) -> u32 {
-        if self.paths.first() == self.paths.last() {
-            1
-        } else {
-            DEPENDENT
-        }
-    }
+    shape: u64,
+    /// 1 or [`DEPENDENT`].
+    factor: u32,
 }
 
 pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> Vec<Pair> {
@@ -97,11 +94,26 @@ pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> 
         let mut arguments = call.arguments.iter().zip(&test.operations[call.operation].arguments);
         let mut paths = Vec::from_iter(runs.iter().map(|run| run[number]));
         paths.sort_unstable();
+        // Some calls succeed with such a result, as an insertion into a map does with `None`.
+        let fails = |(run, _): &(History, Paths)| match &run.entries[number].outcome {
+            Outcome::Returned(result) => is_failure(result) || result == SKIPPED,
+            _ => false,
+        };
+        let is_idle = probe.runs.iter().all(fails) && !behaviours.changes_new_structure(call.operation);
+        let is_on_guard = test.is_guard(test.operations[call.operation].receiver);
+        let shape = |run: &(History, Paths)| (run.1[number], fails(run));
+        let mut shapes = Vec::from_iter(probe.runs.iter().map(shape));
+        shapes.sort_unstable();
+        let [first, last] = [probe.runs.first(), probe.runs.last()].map(|run| Some(&run?.0.entries[number].outcome));
+        let is_dependent = first != last || paths.first() != paths.last();
+        // A call on a guard that has no scheduling point, such as `key`, can only race.
+        let is_on_guard = is_on_guard && shapes.iter().any(|(points, _)| *points > 0);
         Concurrent {
+            shape: hash(shapes),
+            factor: if is_dependent { DEPENDENT } else { 1 },
             thread,
             operation: call.operation,
-            has_effect: behaviours.has_effect(call.operation)
-                || test.is_guard(test.operations[call.operation].receiver),
+            has_effect: !is_idle && (is_on_guard || behaviours.has_effect(call.operation)),
             key: arguments
                 .find(|(_, domain)| **domain != Domain::Unique)
                 .map(|(key, _)| *key),
@@ -123,31 +135,35 @@ pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> 
         key: hash((RESTARTED, call.operation)),
         weight: RESTARTED,
     }));
-    let mut add = |weight: u32, mut parts: Vec<u64>, shape: u8, calls: &[&Concurrent]| {
+    let mut add = |weight: u32, mut parts: Vec<u64>, kind: u8, calls: &[&Concurrent]| {
         parts.sort_unstable();
         // Calls with different keys rarely meet, and calls that only observe never do.
         let mut keys = calls.iter().filter_map(|call| call.key);
         let collides = keys.next().is_none_or(|first| keys.all(|key| key == first));
         let observers = calls.iter().filter(|call| !call.has_effect).count();
         pairs.extend((observers < calls.len()).then(|| Pair {
-            key: hash((weight, parts, shape, collides)),
+            key: hash((weight, parts, kind, collides)),
             weight: weight * OBSERVER.pow(2 - observers.min(2) as u32) / if collides { 1 } else { 2 },
         }));
     };
     for (at, a) in calls.iter().enumerate() {
         for (other, b) in calls.iter().enumerate().filter(|(_, b)| b.thread != a.thread) {
             add(OPERATIONS, vec![a.operation as u64, b.operation as u64], 0, &[a, b]);
-            add(
-                PATHS * a.factor().max(b.factor()),
-                vec![hash(&a.paths), hash(&b.paths)],
-                0,
-                &[a, b],
-            );
+            let factor = a.factor.max(b.factor);
+            add(SHAPES * factor, vec![a.shape, b.shape], 4, &[a, b]);
+            add(PATHS * factor, vec![hash(&a.paths), hash(&b.paths)], 0, &[a, b]);
             if let Some(next) = calls.get(at + 1).filter(|next| next.thread == a.thread) {
                 // Both calls may run while the third is preempted.
                 let sequence = (a.operation, next.operation);
+                let factor = factor.max(next.factor);
+                add(
+                    SHAPES / 4 * factor,
+                    vec![hash((a.shape, next.shape, b.shape))],
+                    5,
+                    &[a, next, b],
+                );
                 add(TRIPLE, vec![hash((sequence, b.operation))], 1, &[a, next, b]);
-                add(TRIPLE * b.factor(), vec![hash((sequence, &b.paths))], 3, &[a, next, b]);
+                add(TRIPLE * b.factor, vec![hash((sequence, &b.paths))], 3, &[a, next, b]);
             }
             for c in calls[other..]
                 .iter()

@@ -9,7 +9,8 @@
 use super::origin::{LockName, blamed, unlocked_and_locked, variable_path};
 use super::same_family;
 use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
-use crate::frame::{is_same_line, is_same_place, user_frame};
+use crate::frame::{is_same_line, is_same_place, user_frame, user_frames};
+use crate::scenario::Scenario;
 use deadheat_model::{AccessKind, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 
@@ -293,9 +294,30 @@ impl<'a> Race<'a> {
             && again.is_some_and(|again| self.sides.iter().any(|side| is_same_line(&side.frames[0], again)))
     }
 
+    /// The statements of a library are in most scenarios, so one of them is no evidence for a violation.
+    fn explains_violation(&self, failure: &Finding, scenario: &Scenario) -> bool {
+        let own = self.finding.scenario.as_ref();
+        let swapped = failure.swapped_stacks();
+        let is_swapped = |side: &Side| {
+            swapped
+                .iter()
+                .filter_map(|stack| user_frame(stack))
+                .any(|at| is_same_line(at, &side.frames[0]))
+        };
+        own.is_some_and(|own| (&own.source, &own.text) == (&scenario.source, &scenario.text))
+            || self.sides.iter().all(is_swapped)
+    }
+
     fn explains(&self, failure: &Finding) -> bool {
         if self.shares_weak_ordering(failure) || self.outlives_same_teardown(failure) || self.is_double_free(failure) {
             return true;
+        }
+        if let Some(scenario) = failure
+            .scenario
+            .as_ref()
+            .filter(|own| own.violation.is_some() && failure.freed.is_none())
+        {
+            return self.explains_violation(failure, scenario);
         }
         let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
             self.sides.iter().any(|side| same(&side.frames[0], frame))
@@ -352,6 +374,27 @@ fn is_fault_of(crash: &Finding, freed_use: &Finding) -> bool {
         && [end, other_end]
             .iter()
             .all(|end| end.zip(used).is_some_and(|(a, b)| is_same_place(a, b)))
+}
+
+/// Whether two violations of one generated test are decided by the order of the same two lines, or in the same window of one call.
+fn is_same_violation(a: &Finding, b: &Finding) -> bool {
+    let [Some((test, own)), Some((other_test, other))] = [a, b].map(|entry| {
+        let scenario = entry
+            .scenario
+            .as_ref()
+            .filter(|own| own.violation.is_some() && !own.only_not_atomic)?;
+        Some((scenario.source.as_ref()?, entry.story.as_ref()?.swap.as_ref()?))
+    }) else {
+        return false;
+    };
+    // The caller tells apart the uses of one lock or other helper.
+    let is_same = |a: &[Frame], b: &[Frame]| {
+        let (a, b) = (user_frames(a), user_frames(b));
+        !a.is_empty() && !b.is_empty() && a.iter().zip(b).take(2).all(|(a, b)| is_same_line(a, b))
+    };
+    test == other_test
+        && is_same(&own.second_stack, &other.second_stack)
+        && (is_same(&own.first_stack, &other.first_stack) || is_same(&own.previous_stack, &other.previous_stack))
 }
 
 /// Disjoint sets of entries. Two anchored sets cannot be joined.
@@ -427,17 +470,25 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
     }
     // The results of one generated test that are only not atomic are one finding.
     let test_of = |index: usize| {
-        entries[index]
-            .0
-            .scenario
-            .as_ref()
-            .filter(|own| own.only_not_atomic)?
+        let entry = entries[index].0;
+        let scenario = entry.scenario.as_ref().filter(|own| own.only_not_atomic)?;
+        scenario
             .source
             .as_ref()
+            .filter(|_| !races.iter().any(|race| race.explains(entry)))
     };
     for &index in failures.iter().filter(|index| test_of(**index).is_some()) {
         let first = failures.iter().find(|other| test_of(**other) == test_of(index));
         sets.join(index, *first.unwrap_or(&index));
+    }
+    // Other operations can run into the same two statements of a library.
+    for &index in &failures {
+        let first = failures
+            .iter()
+            .find(|other| is_same_violation(entries[**other].0, entries[index].0));
+        if let Some(&first) = first.filter(|first| **first != index) {
+            sets.join(index, first);
+        }
     }
     let is_timing = |index: usize| entries[index].0.verdict == Verdict::Timing;
     for &a in &failures {

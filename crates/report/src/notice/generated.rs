@@ -18,6 +18,15 @@ pub enum GeneratedNotice {
         /// How that fails.
         failure: String,
     },
+    /// The same for scenarios that make a call while they hold a guard, which a structure need not allow.
+    FailureBesideGuard {
+        /// How many.
+        count: u32,
+        /// The first of them.
+        scenario: String,
+        /// How that fails.
+        failure: String,
+    },
     /// A further constructor panics.
     FailingConstructor {
         /// Its name.
@@ -27,6 +36,8 @@ pub enum GeneratedNotice {
     },
     /// The results of these operations differ between two serial runs of the same order.
     VaryingResults(Vec<String>),
+    /// The results of these operations depend on the numbers that a library gives to threads.
+    ThreadNumbers(Vec<String>),
     /// No two threads can use its handles.
     NoScenario,
 }
@@ -40,10 +51,20 @@ impl fmt::Display for GeneratedNotice {
                 "{} skipped, because serial runs fail; the first is `{scenario}`: {failure}",
                 count((*skipped).into(), "scenario")
             ),
+            GeneratedNotice::FailureBesideGuard { count: skipped, scenario, failure } => write!(
+                f,
+                "{} skipped, because a call fails even in serial runs while its thread holds a guard; the first is `{scenario}`: {failure}",
+                count((*skipped).into(), "scenario")
+            ),
             GeneratedNotice::FailingConstructor { name, message } => write!(f, "the constructor `{name}` was left out, because it panics: {message}"),
             GeneratedNotice::VaryingResults(operations) => write!(
                 f,
-                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times, thread numbers and hash orders out of results",
+                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times and hash orders out of results",
+                operations.join("`, `")
+            ),
+            GeneratedNotice::ThreadNumbers(operations) => write!(
+                f,
+                "the results of `{}` can depend on thread numbers; a scenario in which they do was checked for everything except its results",
                 operations.join("`, `")
             ),
             GeneratedNotice::NoScenario => f.write_str("a generated test has no scenario with two threads; list operations for both handles, or make one cloneable"),

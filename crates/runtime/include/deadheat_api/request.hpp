@@ -43,7 +43,7 @@ inline void serve(const std::shared_ptr<const Definition>& test, unsigned last_l
             run->hasten(hasty);
             begin();
             if (words.back() == "twice") run->make_twice(order, virtual_patience, serial(), begin);
-            else run->make(order, virtual_patience);
+            else run->make(order, words.back() == "patient" ? 100 * virtual_patience : virtual_patience);
         }
     }
 }

@@ -76,8 +76,12 @@ class SerialRun final : public BackgroundExecution {
 public:
     using BackgroundExecution::BackgroundExecution;
 
-    /// Makes each thread stay alive until all have made their calls.
-    void keep_threads() { keeps_threads_ = true; }
+    /// Makes each thread stay alive until all have made their calls. Under deadheat, the threads of another run first
+    /// take the lowest free numbers of a library that numbers its threads. They never end, so a native test would pile them up.
+    void keep_threads() {
+        keeps_threads_ = true;
+        must_take_numbers_ = log_.tool() != nullptr;
+    }
 
     /// These calls do not get the time to reach a timeout of their own before the next call begins.
     void hasten(std::vector<std::size_t> calls) { hasty_ = std::move(calls); }
@@ -106,13 +110,22 @@ private:
     static constexpr Microseconds haste{100};
 
     /// Returns whether the run has ended.
-    bool make_calls(Order order, Milliseconds patience) {
+    bool make_calls(const Order& whole_order, Milliseconds patience) {
+        Order order = whole_order;
         std::vector<std::size_t> made;
         bool has_blocked = false, is_hasty = false;
         // A constructor may take longer than a call.
         wait(patience * end_patience, [&] { return is_constructed_; });
         for (;;) {
-            const auto lock = wait(is_hasty ? haste : Microseconds(patience), [&] { return allowed_ == ended_; });
+            auto lock = wait(is_hasty ? haste : Microseconds(patience), [&] { return allowed_ == ended_; });
+            if (have_ended(1) && std::exchange(must_take_numbers_, false)) {
+                lock.unlock();
+                const auto other = std::make_shared<SerialRun>(test_, scenario_, nullptr);
+                other->keeps_threads_ = other->never_ends_ = true;
+                other->make(whole_order, patience);
+                continue;
+            }
+            if (never_ends_ && have_ended(scenario_.suffix())) return false;
             has_blocked = has_blocked || allowed_ != ended_;
             keeps_threads_ = keeps_threads_ && !have_ended(scenario_.suffix());
             changed_.notify_all();
@@ -235,7 +248,7 @@ private:
     std::vector<std::size_t> allowed_ = std::vector<std::size_t>(scenario_.suffix() + 1), ended_ = allowed_;
     std::vector<const Holdings*> holdings_ = std::vector<const Holdings*>(allowed_.size());
     std::vector<std::size_t> hasty_;
-    bool is_constructed_ = false, keeps_threads_ = false;
+    bool is_constructed_ = false, keeps_threads_ = false, must_take_numbers_ = false, never_ends_ = false;
     /// The run is given up, and a call that still returns goes no further.
     bool is_abandoned_ = false;
 };

@@ -1,8 +1,8 @@
 //! Takes one generated test through its scenarios, until the planner is finished.
-//!
-//! A lead is shrunk and proven at once, and its like is then ignored. Results that are only not atomic wait until the end.
 
-use super::lead::{Lead, Sign};
+use super::lead::{Lead, Sign, Urgency};
+use super::leads::Leads;
+use super::omissions::Omissions;
 use super::searcher::{Search, Searcher};
 use crate::options::{Hunt, HuntError, Options, ScenarioHunt};
 use crate::predict::earlier::Earlier;
@@ -15,23 +15,25 @@ use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_confirm::{GeneratedTest, RunError, Stage};
-use deadheat_model::Verdict;
+use deadheat_model::{MisuseKind, Verdict};
 use deadheat_planner::Effort;
 use deadheat_planner::scenarios::{Known, ScenarioItem, ScenarioPlanner};
 use deadheat_report::notice::{GeneratedNotice, Notice};
 use deadheat_report::scenario::Scenarios;
-use deadheat_report::{Remaining, Stop};
-use std::collections::{BTreeMap, BTreeSet};
+use deadheat_report::{Finding, Remaining, Stop};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named or
 /// is searched again.
 const PATIENCE: u64 = 12;
 const SHRINKING_PATIENCE: u64 = 40;
 const LONG_PATIENCE: u64 = 256;
-/// Shrinking and the hunt of a lead may each take this long, whatever is left of the budget.
+/// The hunt of a lead may take this long, whatever is left of the budget.
 const PROOF_TIME: Duration = Duration::from_secs(30);
+/// Leads are still shrunk and followed for this long after the budget has ended.
+const GRACE: Duration = Duration::from_secs(5);
 
 pub(super) struct Driver<'a> {
     stage: &'a Stage,
@@ -42,15 +44,12 @@ pub(super) struct Driver<'a> {
     /// The test's results are added to it.
     hunt: &'a mut Hunt,
     known: Known,
-    /// The shrunk leads that have had their hunt.
-    followed: Vec<Lead>,
-    /// The signs from which they were shrunk.
-    dismissed: Vec<Sign>,
-    /// The first lead of each minor sign.
-    minor: Vec<Lead>,
+    leads: Leads,
+    hunts: usize,
+    /// Whether a sign was taken for a finding that it resembles.
+    has_assumed: bool,
     counts: Scenarios,
-    serial_failures: Vec<(Scenario, String)>,
-    failing_constructors: BTreeMap<usize, String>,
+    omissions: Omissions,
     has_finding: bool,
 }
 
@@ -71,12 +70,11 @@ impl<'a> Driver<'a> {
             footprints,
             hunt,
             known: Known::default(),
-            followed: Vec::new(),
-            dismissed: Vec::new(),
-            minor: Vec::new(),
+            leads: Leads::default(),
+            hunts: 0,
+            has_assumed: false,
             counts: Scenarios::default(),
-            serial_failures: Vec::new(),
-            failing_constructors: BTreeMap::new(),
+            omissions: Omissions::default(),
             has_finding: false,
         }
     }
@@ -104,18 +102,24 @@ impl<'a> Driver<'a> {
         if test.description.scenarios.is_empty() {
             is_finished = self.generate(&progress)?;
         }
-        for lead in std::mem::take(&mut self.minor) {
-            if !self.collector.has_enough() && !self.stage.interrupted() && self.hunt.trouble.is_none() {
-                self.follow(lead)?;
+        let is_out_of_time = self.stage.stopped();
+        if let Some(deadline) = self.stage.deadline() {
+            self.stage.set_deadline(deadline.checked_add(GRACE));
+        }
+        while let Some(lead) = self.leads.next_deferred() {
+            if self.must_stop() {
+                self.leave(Remaining::UnprovenScenarios { count: 1 });
+            } else {
+                self.follow(lead, Duration::ZERO)?;
             }
         }
         progress.finish();
-        self.conclude(is_finished);
+        self.conclude(is_finished, is_out_of_time);
         Ok(())
     }
 
     fn must_stop(&self) -> bool {
-        let has_enough = self.collector.has_enough() || self.followed.len() >= MAX_EXAMINED;
+        let has_enough = self.collector.has_enough() || self.hunts >= MAX_EXAMINED;
         has_enough || self.stage.stopped() || self.hunt.trouble.is_some()
     }
 
@@ -129,22 +133,20 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Searches each scenario for a sign that is not dismissed, and is like the given one. The results end with the first lead.
+    /// Searches each scenario for a new sign, or for one that stands for `like`. The results end with the first lead.
     fn search(&self, scenarios: &[Scenario], patience: u64, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
-        let (searcher, dismissed, followed) = (self.searcher(), &self.dismissed, &self.followed);
+        let (searcher, leads) = (self.searcher(), &self.leads);
         let is_named = !self.test.description.scenarios.is_empty();
-        let is_wanted = |sign: &Sign, scenario: &Scenario| match like {
-            Some(like) => like.is_like(sign),
-            None if is_named => !dismissed.iter().any(|other| other.is_same(sign)),
-            None => {
-                let is_known = dismissed.iter().any(|other| other.is_same(sign));
-                !sign.is_minor() && !is_known && !followed.iter().any(|lead| lead.explains(sign, scenario))
-            }
+        let urgency = |sign: &Sign, scenario: &Scenario| match like {
+            Some(like) if sign.stands_for(like) => Urgency::Now,
+            None if !is_named => leads.urgency(sign, scenario),
+            None if !leads.is_dismissed(sign) => Urgency::Now,
+            _ => Urgency::Known,
         };
         let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
         let stop = || has_lead.load(Relaxed);
         let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |scenario| {
-            let search = searcher.search(scenario, patience, &|sign| is_wanted(sign, scenario))?;
+            let search = searcher.search(scenario, patience, &|sign| urgency(sign, scenario))?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
             Ok(search)
         });
@@ -171,7 +173,7 @@ impl<'a> Driver<'a> {
             None => {
                 self.counts = self.counts.plus(Scenarios {
                     tried: 1,
-                    exhaustive: search.searched.is_exhaustive.into(),
+                    exhaustive: (search.searched.is_exhaustive && !search.has_sign).into(),
                     max_threads: scenario.threads().len() as u32,
                     max_calls: scenario.threads().iter().flatten().count() as u32,
                     passed_over: 0,
@@ -185,20 +187,13 @@ impl<'a> Driver<'a> {
                 count: search.inconclusive,
             });
         }
-        for lead in &search.minor {
-            if !self.minor.iter().any(|known| known.sign.is_same(&lead.sign)) {
-                self.minor.push(lead.clone());
-            }
-        }
+        search.deferred.iter().for_each(|lead| self.leads.defer(lead));
+        self.has_assumed |= search.has_assumed;
         self.known.add(&search.searched)
     }
 
-    /// A structure need not allow a call beside a guard, so a generated scenario with one may fail.
     fn fails_serially(&mut self, scenario: &Scenario, failure: &str) {
-        let test = &self.test.description;
-        if !test.scenarios.is_empty() || !scenario.is_nested(test) {
-            self.serial_failures.push((scenario.clone(), failure.into()));
-        }
+        self.omissions.add_failure(scenario, failure, &self.test.description);
     }
 
     /// A named scenario also gets a whole hunt.
@@ -213,12 +208,21 @@ impl<'a> Driver<'a> {
             self.fails_serially(scenario, &failure);
             return Ok(());
         }
-        let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() else {
-            return Ok(());
-        };
-        self.take_in(scenario, &search);
-        if search.serial_failure.is_none() {
-            self.hunt_scenario(scenario, search.lead)?;
+        let tried = self.counts.tried;
+        while let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() {
+            self.counts.tried = tried;
+            self.take_in(scenario, &search);
+            if search.serial_failure.is_some() {
+                break;
+            }
+            self.hunt_scenario(scenario, search.lead.as_ref())?;
+            // A lead that is suppressed or in the baseline must not hide the next.
+            if search.lead.is_none() || self.has_finding {
+                break;
+            } else if self.must_stop() {
+                self.leave(Remaining::Scenarios);
+                break;
+            }
         }
         Ok(())
     }
@@ -235,7 +239,7 @@ impl<'a> Driver<'a> {
                     for (scenario, failure) in &probes.failures {
                         self.fails_serially(scenario, failure);
                     }
-                    self.failing_constructors.extend(probes.failing_constructors);
+                    self.omissions.constructors.extend(probes.failing_constructors);
                     planner.probed(probes.probes, probes.cost);
                 }
                 Some(ScenarioItem::Search(batch)) => self.search_batch(&batch, PATIENCE, &mut planner)?,
@@ -260,17 +264,23 @@ impl<'a> Driver<'a> {
             for search in self.search(left, patience, None)? {
                 let has_news = self.take_in(&left[0], &search);
                 planner.searched(&left[0], &search.searched, has_news);
-                search.lead.map_or(Ok(()), |lead| self.follow(lead))?;
-                left = &left[1..];
+                let Some(lead) = search.lead else {
+                    left = &left[1..];
+                    continue;
+                };
+                // The rest of this scenario's search comes next, and counts it.
+                self.counts.tried -= 1;
+                self.follow(lead, GRACE)?;
+                self.counts.tried += u32::from(self.must_stop());
             }
         }
         Ok(())
     }
 
-    /// Shrinks the scenario of a lead, and has it proven.
-    fn follow(&mut self, mut lead: Lead) -> Result<(), HuntError> {
+    /// Shrinks the scenario of a lead, for at most `grace` after the deadline, and has it proven.
+    fn follow(&mut self, mut lead: Lead, grace: Duration) -> Result<(), HuntError> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
-        self.stage.set_deadline(Instant::now().checked_add(PROOF_TIME));
+        self.stage.set_deadline(deadline.and_then(|end| end.checked_add(grace)));
         let mut tried = BTreeSet::new();
         loop {
             let candidates = smaller(&lead.scenario, &self.test.description).into_iter();
@@ -287,21 +297,18 @@ impl<'a> Driver<'a> {
             lead = less;
         }
         self.stage.set_deadline(deadline);
-        self.dismissed.push(original);
-        if self
-            .followed
-            .iter()
-            .any(|known| known.explains(&lead.sign, &lead.scenario))
-        {
+        let urgency = self.leads.urgency(&lead.sign, &lead.scenario);
+        self.leads.dismiss([original]);
+        self.has_assumed |= urgency == Urgency::Assumed;
+        if urgency > Urgency::Later {
             return Ok(());
         }
-        self.followed.push(lead.clone());
-        self.hunt_scenario(&lead.scenario.clone(), Some(lead))
+        self.hunt_scenario(&lead.scenario, Some(&lead))
     }
 
     /// An ordinary hunt of one scenario. With a lead, it only proves and explains that.
-    fn hunt_scenario(&mut self, scenario: &Scenario, lead: Option<Lead>) -> Result<(), HuntError> {
-        let (was_seen, lead) = (lead.is_some(), lead.and_then(|lead| lead.plan));
+    fn hunt_scenario(&mut self, scenario: &Scenario, followed: Option<&Lead>) -> Result<(), HuntError> {
+        let (was_seen, lead) = (followed.is_some(), followed.and_then(|lead| lead.plan.clone()));
         let (values, is_named) = (
             self.test.request(RUN, std::slice::from_ref(scenario)),
             !self.test.description.scenarios.is_empty(),
@@ -313,7 +320,13 @@ impl<'a> Driver<'a> {
                 Effort::Normal
             },
             requires_exhaustive: self.options.requires_exhaustive && is_named,
-            budget: Some(self.options.budget.map_or(PROOF_TIME, |budget| budget.max(PROOF_TIME))),
+            budget: Some(
+                self.options
+                    .budget
+                    .filter(|_| !was_seen)
+                    .unwrap_or_default()
+                    .max(PROOF_TIME),
+            ),
             earlier: Earlier {
                 sites: self.hunt.handed_on.sites.clone(),
                 ..Earlier::default()
@@ -332,6 +345,16 @@ impl<'a> Driver<'a> {
             Err(HuntError::Interrupted) => return Ok(()),
             hunt => hunt?.0,
         };
+        if let Some(lead) = followed {
+            let text = scenario.text(&self.test.description);
+            self.hunts += 1;
+            self.leads.dismiss(lead.races.iter().chain([&lead.sign]).cloned());
+            let is_of_lead = |finding: &&Finding| finding.scenario.as_ref().is_some_and(|own| own.text == text);
+            let mut findings = own.report.findings.iter().filter(is_of_lead);
+            if findings.any(|finding| finding.verdict >= Verdict::Real) {
+                self.leads.add_proven(lead.clone());
+            }
+        }
         let report = &mut self.hunt.report;
         let new = options.baseline.as_ref().map_or_else(
             || own.report.findings.iter().collect(),
@@ -363,9 +386,14 @@ impl<'a> Driver<'a> {
                 .any(|finding| finding.fingerprint == known.fingerprint)
         });
         report.findings.append(&mut own.report.findings);
+        // A failing call ends the process before the scenario's threads are joined.
+        let is_noise = |notice: &Notice| match notice {
+            Notice::Hazard(misuse) => misuse.kind == MisuseKind::ThreadLeak,
+            notice => matches!(notice, Notice::Baseline(_)),
+        };
         own.report
             .notices
-            .retain(|notice| !matches!(notice, Notice::Baseline(_)) && !report.notices.contains(notice));
+            .retain(|notice| !is_noise(notice) && !report.notices.contains(notice));
         report.notices.append(&mut own.report.notices);
         self.hunt.trouble = self.hunt.trouble.take().or(own.trouble);
         Ok(())
@@ -375,43 +403,24 @@ impl<'a> Driver<'a> {
         reason.add_to(&mut self.hunt.report.stats.remaining);
     }
 
-    fn conclude(mut self, is_finished: bool) {
+    fn conclude(mut self, is_finished: bool, is_out_of_time: bool) {
         let test = &self.test.description;
-        let mut notices = Vec::new();
-        if let Some((scenario, failure)) = self.serial_failures.first() {
-            let count = self.serial_failures.len() as u32;
-            notices.push(GeneratedNotice::SerialFailure {
-                count,
-                scenario: scenario.text(test),
-                failure: failure.clone(),
-            });
+        let mut notices = self.omissions.notices(self.stage, self.test);
+        if let count @ 1.. = self.omissions.failures() {
             self.leave(Remaining::FailingScenarios { count });
         } else if is_finished && self.counts.tried == 0 {
             notices.push(GeneratedNotice::NoScenario);
             self.leave(Remaining::Error);
         }
-        notices.extend(
-            self.failing_constructors
-                .iter()
-                .map(|(number, message)| GeneratedNotice::FailingConstructor {
-                    name: test.constructors[number - 1].clone(),
-                    message: message.clone(),
-                }),
-        );
-        let varying = self.stage.serial(self.test).uncompared();
-        let varying = varying
-            .iter()
-            .map(|operation| &test.operations[*operation])
-            .filter(|operation| !operation.is_ignored);
-        let varying = Vec::from_iter(varying.map(|operation| operation.name.clone()));
-        notices.extend((!varying.is_empty()).then_some(GeneratedNotice::VaryingResults(varying)));
         if self.stage.interrupted() {
             self.leave(Remaining::Interrupted);
-        } else if !is_finished && self.has_finding && !self.stage.stopped() {
+        } else if !is_finished && self.has_finding && !is_out_of_time {
             self.leave(Remaining::ScenariosAfterFinding);
         } else if !is_finished {
             self.leave(Remaining::Scenarios);
             self.hunt.report.stats.stopped.get_or_insert(Stop::Budget);
+        } else if self.has_assumed && !self.has_finding {
+            self.leave(Remaining::ScenariosAfterFinding);
         }
         if self.options.requires_exhaustive && test.scenarios.is_empty() && !self.has_finding {
             self.leave(Remaining::NotExhaustive { count: 1 });

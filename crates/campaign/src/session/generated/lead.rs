@@ -24,18 +24,32 @@ pub(super) enum Sign {
     FreedUse(u64),
 }
 
+/// When a sign is followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    Now,
+    /// When the search is over.
+    Later,
+    /// Never, because it is taken for a finding that it resembles.
+    Assumed,
+    /// Never, because it has had its hunt.
+    Known,
+}
+
 /// A run that has shown something.
 #[derive(Clone, Debug)]
 pub(super) struct Lead {
     pub scenario: Scenario,
-    /// It repeats the run. None for the default schedule, with which every hunt begins.
+    /// It repeats the run. None for a failure of the default schedule, which a whole hunt explains by a run that passes.
     pub plan: Option<Plan>,
     pub sign: Sign,
+    /// The races of that run, all of which a hunt tries to prove.
+    pub races: Vec<Sign>,
 }
 
 impl Lead {
     /// Whether this shrunk lead probably has the cause of a sign in another scenario, which makes all its concurrent calls too.
-    pub fn explains(&self, sign: &Sign, scenario: &Scenario) -> bool {
+    pub fn resembles(&self, sign: &Sign, scenario: &Scenario) -> bool {
         let count = |of: &Scenario, operation| {
             of.threads()
                 .iter()
@@ -46,13 +60,17 @@ impl Lead {
         let has = |operation| count(scenario, operation) >= count(&self.scenario, operation);
         let mut own = self.scenario.threads().iter().flatten();
         let is_wrong_result = matches!(self.sign, Sign::Violation(Violation::NotLinearizable, _));
-        let is_like = self.sign.is_like(sign) || is_wrong_result && sign.is_minor();
-        self.sign.is_same(sign) || is_like && own.all(|call| has(call.operation))
+        let is_like = match sign {
+            Sign::Violation(..) => self.sign.stands_for(sign),
+            Sign::NotAtomic(_) => is_wrong_result,
+            _ => discriminant(&self.sign) == discriminant(sign),
+        };
+        is_like && own.all(|call| has(call.operation))
     }
 }
 
 impl Sign {
-    /// Whether it waits until the search is over.
+    /// Whether it is only a result that is not atomic.
     pub fn is_minor(&self) -> bool {
         matches!(self, Sign::NotAtomic(_))
     }
@@ -104,12 +122,12 @@ impl Sign {
         }
     }
 
-    /// Whether a smaller scenario with the other sign can stand for the one with this.
-    pub fn is_like(&self, other: &Sign) -> bool {
+    /// Whether a smaller scenario with this sign can replace the one with the other.
+    pub fn stands_for(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,
             (Sign::NotAtomic(own), Sign::NotAtomic(others)) => own == others,
-            _ => discriminant(self) == discriminant(other),
+            _ => self.is_same(other),
         }
     }
 }

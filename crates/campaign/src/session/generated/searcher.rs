@@ -1,6 +1,6 @@
 //! Makes the runs of probes and of the search of one scenario.
 
-use super::lead::{Lead, Sign};
+use super::lead::{Lead, Sign, Urgency};
 use crate::options::Options;
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::site_index::SiteIndex;
@@ -41,10 +41,42 @@ pub(super) struct Search {
     pub lead: Option<Lead>,
     /// How serial runs fail, if they do.
     pub serial_failure: Option<String>,
-    /// The first lead of each minor sign that was not wanted.
-    pub minor: Vec<Lead>,
+    /// The first lead of each sign that can wait.
+    pub deferred: Vec<Lead>,
+    /// Whether any run has shown a sign.
+    pub has_sign: bool,
+    /// Whether a sign was taken for a finding that it resembles.
+    pub has_assumed: bool,
     /// Runs that a limit stopped.
     pub inconclusive: u32,
+}
+
+impl Search {
+    /// Takes in the signs of a run that `plan` repeats. `is_default` says whether it has the default schedule.
+    fn note(
+        &mut self,
+        scenario: &Scenario,
+        (plan, is_default): (&Plan, bool),
+        signs: &[Sign],
+        urgency: &dyn Fn(&Sign) -> Urgency,
+    ) {
+        self.has_sign |= !signs.is_empty();
+        for sign in signs {
+            let lead = || Lead {
+                scenario: scenario.clone(),
+                plan: (!is_default || matches!(sign, Sign::Race(_))).then(|| plan.clone()),
+                sign: sign.clone(),
+                races: Vec::from_iter(signs.iter().filter(|sign| matches!(sign, Sign::Race(_))).cloned()),
+            };
+            match urgency(sign) {
+                Urgency::Now => _ = self.lead.get_or_insert_with(lead),
+                Urgency::Later if self.deferred.iter().any(|known| known.sign.is_same(sign)) => {}
+                Urgency::Later => self.deferred.push(lead()),
+                Urgency::Assumed => self.has_assumed = true,
+                Urgency::Known => {}
+            }
+        }
+    }
 }
 
 /// The result of a probe.
@@ -135,12 +167,12 @@ impl Searcher<'_> {
         }
     }
 
-    /// Searches a scenario until a run shows a sign that `is_wanted`.
+    /// Searches a scenario until a run shows a sign that is to be followed at once.
     pub fn search(
         &self,
         scenario: &Scenario,
         patience: u64,
-        is_wanted: &dyn Fn(&Sign) -> bool,
+        urgency: &dyn Fn(&Sign) -> Urgency,
     ) -> Result<Search, RunError> {
         let (stage, options, mut result) = (self.stage, self.options, Search::default());
         if !scenario.is_valid(&self.test.description) {
@@ -151,11 +183,6 @@ impl Searcher<'_> {
         let scenarios = std::slice::from_ref(scenario);
         let mut usual = detection::plan(Policy::Fifo).with_ending(Ending::after(0));
         (usual.values, usual.hang_yields) = (self.test.request(RUN, scenarios), usual.hang_yields / HANG_DIVISOR);
-        let lead = |sign: Sign, plan: Option<&Plan>| Lead {
-            scenario: scenario.clone(),
-            plan: plan.cloned(),
-            sign,
-        };
         let detect = |plan| Detection::run(stage.executor(), plan, Passes::ReadsFrom, &Examined::default());
         let first = detect(Schedule::first().apply(&usual))?;
         let policies = Policies::new(options.seed, options.switch, &summary::of(&first.first).thread_steps);
@@ -168,14 +195,9 @@ impl Searcher<'_> {
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
-            let plan = Some(&detection.plan).filter(|_| search.runs() > 0);
-            for sign in signs.unwrap_or_else(|| Sign::of(stage, &detection)) {
-                if is_wanted(&sign) {
-                    result.lead.get_or_insert_with(|| lead(sign, plan));
-                } else if sign.is_minor() && !result.minor.iter().any(|known| known.sign.is_same(&sign)) {
-                    result.minor.push(lead(sign, plan));
-                }
-            }
+            let plan = (&detection.plan, search.runs() == 0);
+            let shown = signs.unwrap_or_else(|| Sign::of(stage, &detection));
+            result.note(scenario, plan, &shown, urgency);
             result.inconclusive += u32::from(detection.was_stopped() && !stage.stopped());
             is_unjudged |= run.records.generated.verdict == Some(Verdict::Unknown);
             let execution = run
@@ -190,10 +212,8 @@ impl Searcher<'_> {
             if has_news && result.lead.is_none() && detection.plan.extension.weak.is_none() && !run.records.ended_early
             {
                 let plan = Executor::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
-                let wanted = Sign::of_listing(&stage.executor().run(&plan)?)
-                    .into_iter()
-                    .find(is_wanted);
-                result.lead = wanted.map(|sign| lead(sign, Some(&plan).filter(|_| search.runs() > 1)));
+                let uses = Sign::of_listing(&stage.executor().run(&plan)?);
+                result.note(scenario, (&plan, search.runs() == 1), &uses, urgency);
                 search.charge(cost);
             }
             let goes_on = result.lead.is_none() && !detection.was_stopped() && !stage.stopped();
@@ -217,14 +237,14 @@ impl Searcher<'_> {
             };
         }
         // A failure that needs no concurrency is the test's own.
-        let fails = result
-            .lead
-            .as_ref()
-            .is_some_and(|lead| matches!(lead.sign, Sign::Failure(_) | Sign::Misuse(_)));
+        let mut leads = result.lead.iter().chain(&result.deferred);
+        let fails = leads.any(|lead| matches!(lead.sign, Sign::Failure(_) | Sign::Misuse(_)));
         if fails || is_unjudged && result.lead.is_none() {
             let unexplained = || (!fails).then(|| "a serial run without a failed call panics or crashes".into());
             result.serial_failure = self.serial_failure(scenario).or_else(unexplained);
-            result.lead.take_if(|_| result.serial_failure.is_some());
+            if result.serial_failure.is_some() {
+                (result.lead, result.deferred) = (None, Vec::new());
+            }
         }
         let orders = match self.test.description.revision {
             2.. => scenario.orders().min(search.runs()),

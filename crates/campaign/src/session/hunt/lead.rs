@@ -39,6 +39,9 @@ impl SearchRuns<'_> {
 impl Subject<'_> {
     /// Gives each proven finding its scenario, with the results of its own run.
     pub(super) fn add_scenarios(&self, found: &mut [Found]) {
+        // A run that the budget cuts would show calls as unfinished.
+        let deadline = self.stage.deadline();
+        self.stage.set_deadline(None);
         for (finding, execution) in found.iter_mut().filter(|_| self.options.scenario.is_some()) {
             let Some(plan) = execution.as_ref().map(|execution| &execution.plan) else {
                 continue;
@@ -51,5 +54,6 @@ impl Subject<'_> {
                 Err(error) => self.note_error(error),
             }
         }
+        self.stage.set_deadline(deadline);
     }
 }

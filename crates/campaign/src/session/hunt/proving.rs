@@ -385,6 +385,8 @@ fn predicted(
         .candidates
         .iter()
         .filter(|c| with_hand_offs || !c.is_ordered)
+        // The search of scenarios looks for further races itself.
+        .filter(|c| c.precise || !subject.options.has_lead())
         .cloned()
         .collect();
     candidates.sort_by_key(|c| (!c.precise, c.is_ordered));

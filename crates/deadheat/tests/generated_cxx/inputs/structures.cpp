@@ -308,3 +308,20 @@ TEST(Correct, ThreadNumbers) {
     };
     deadheat::Test(make_slowly).op("bump", bump).run();
 }
+
+/// The second race needs a scenario that has all calls of the first.
+struct TwoRaces {
+    [[gnu::noinline]] void count() { calls = calls + 1; }
+    [[gnu::noinline]] void add() { sum = sum + 1; }
+
+    volatile int calls = 0, sum = 0;
+    std::atomic<bool> is_enabled{false};
+};
+
+TEST(Hidden, Race) {
+    const auto use = [](TwoRaces& races) {
+        races.count();
+        if (races.is_enabled) races.add();
+    };
+    deadheat::Test([] { return TwoRaces(); }).op("use", use).op("enable", [](auto& races) { races.is_enabled = true; }).run();
+}

@@ -4,8 +4,9 @@ use deadheat_api::{Payload, Test};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicU8, Ordering::SeqCst};
-use std::sync::{Mutex, OnceLock, RwLock, mpsc};
+use std::sync::{Condvar, Mutex, OnceLock, RwLock, mpsc};
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 #[test]
 fn correct_queue() {
@@ -73,6 +74,32 @@ fn correct_once() {
         .op_with("get_or_init", |cell, value: Payload| cell.get_or_init(|| value))
         .op("get", |cell| cell.get())
         .op("wait", |cell| cell.wait())
+        .run();
+}
+
+#[test]
+fn correct_timeouts() {
+    Test::pair(|| mpsc::sync_channel(0))
+        .first("tx", |tx| {
+            tx.op_with("try_send", |tx, item: Payload| tx.try_send(item).is_ok())
+        })
+        .second("rx", |rx| {
+            rx.op("short", |rx| rx.recv_timeout(Duration::from_millis(1)))
+                .op("long", |rx| rx.recv_timeout(Duration::from_secs(2)))
+        })
+        .may_fail("tx.try_send", "false")
+        .run();
+}
+
+/// A thread gets the next number in its first call, whatever that is. Only thread 0 can set the flag.
+#[test]
+fn correct_thread_numbers() {
+    static NEXT: AtomicU8 = AtomicU8::new(0);
+    thread_local!(static NUMBER: u8 = NEXT.fetch_add(1, SeqCst));
+    let is_first = || NUMBER.with(|number| *number == 0);
+    Test::new(AtomicBool::default)
+        .op("set", move |flag| _ = flag.fetch_or(is_first(), SeqCst))
+        .op("clear", move |flag| (is_first(), flag.swap(false, SeqCst)).1)
         .run();
 }
 
@@ -157,4 +184,62 @@ fn serial_panic() {
     Test::new(|| Mutex::new(vec![1]))
         .op("pop", |stack| stack.lock().unwrap().pop().expect("it is empty"))
         .run();
+}
+
+/// It wakes a waiter only for the first free permit.
+struct Semaphore(Mutex<u8>, Condvar);
+struct Permit(&'static Semaphore);
+
+impl Semaphore {
+    fn acquire(&'static self) -> Permit {
+        *self.1.wait_while(self.0.lock().unwrap(), |free| *free == 0).unwrap() -= 1;
+        Permit(self)
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let mut free = self.0.0.lock().unwrap();
+        *free += 1;
+        if *free == 1 {
+            self.0.1.notify_one();
+        }
+    }
+}
+
+#[test]
+fn two_permits() {
+    Test::new(|| Semaphore(Mutex::new(2), Condvar::new()))
+        .guard("acquire", Semaphore::acquire, |permit| permit)
+        .run();
+}
+
+#[test]
+fn wakes_one_waiter() {
+    Test::new(|| (Mutex::new(false), Condvar::new()))
+        .op("wait", |(is_open, changed)| {
+            drop(changed.wait_while(is_open.lock().unwrap(), |is_open| !*is_open))
+        })
+        .op("open", |(is_open, changed)| {
+            *is_open.lock().unwrap() = true;
+            changed.notify_one();
+        })
+        .run();
+}
+
+/// A second guard in one thread is a mistake of the caller.
+#[test]
+fn forbids_nesting() {
+    thread_local!(static DEPTH: std::cell::Cell<u8> = const { std::cell::Cell::new(0) });
+    struct Entered;
+    impl Drop for Entered {
+        fn drop(&mut self) {
+            DEPTH.set(0);
+        }
+    }
+    let enter = |_: &()| {
+        assert_eq!(DEPTH.replace(1), 0, "entered twice");
+        Entered
+    };
+    Test::new(|| ()).guard("enter", enter, |guard| guard).run();
 }

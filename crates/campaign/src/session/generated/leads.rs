@@ -1,0 +1,61 @@
+//! Decides which leads of a generated test are followed at once, which later, and which not at all.
+//!
+//! One bug shows in many scenarios, and following each would use up the search. A sign that resembles a finding therefore waits until
+//! the search is over. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
+
+use super::lead::{Lead, Sign, Urgency};
+use deadheat_api::protocol::scenario::Scenario;
+
+/// The leads of one test.
+#[derive(Debug, Default)]
+pub(super) struct Leads {
+    /// The signs that have had their hunt.
+    dismissed: Vec<Sign>,
+    /// The shrunk leads that were proven.
+    proven: Vec<Lead>,
+    /// The smallest lead of each sign that waits.
+    deferred: Vec<Lead>,
+}
+
+impl Leads {
+    pub fn is_dismissed(&self, sign: &Sign) -> bool {
+        self.dismissed.iter().any(|other| other.is_same(sign))
+    }
+
+    pub fn urgency(&self, sign: &Sign, scenario: &Scenario) -> Urgency {
+        let has_resemblance = self.proven.iter().any(|lead| lead.resembles(sign, scenario));
+        match sign {
+            _ if self.is_dismissed(sign) => Urgency::Known,
+            Sign::Violation(..) | Sign::NotAtomic(_) if has_resemblance => Urgency::Assumed,
+            _ if has_resemblance || sign.is_minor() => Urgency::Later,
+            _ => Urgency::Now,
+        }
+    }
+
+    pub fn dismiss(&mut self, signs: impl IntoIterator<Item = Sign>) {
+        self.dismissed.extend(signs);
+    }
+
+    pub fn add_proven(&mut self, lead: Lead) {
+        self.proven.push(lead);
+    }
+
+    pub fn defer(&mut self, lead: &Lead) {
+        let size = |lead: &Lead| lead.scenario.calls().count();
+        match self.deferred.iter_mut().find(|known| known.sign.is_same(&lead.sign)) {
+            Some(known) if size(lead) < size(known) => *known = lead.clone(),
+            Some(_) => {}
+            None => self.deferred.push(lead.clone()),
+        }
+    }
+
+    /// Takes the next lead that has waited and is still wanted. Results that are only not atomic come last.
+    pub fn next_deferred(&mut self) -> Option<Lead> {
+        let mut deferred = std::mem::take(&mut self.deferred);
+        deferred.retain(|lead| self.urgency(&lead.sign, &lead.scenario) <= Urgency::Later);
+        deferred.sort_by_key(|lead| lead.sign.is_minor());
+        let next = (!deferred.is_empty()).then(|| deferred.remove(0));
+        self.deferred = deferred;
+        next
+    }
+}
