@@ -185,7 +185,11 @@ impl<'a> ScenarioPlanner<'a> {
 
     /// Takes in the probes of the candidates whose serial runs did not fail.
     pub fn probed(&mut self, probes: Vec<Probe>, cost: Cost) {
-        self.charge(cost);
+        // The survey has no size, and no searches are due after it.
+        match self.due {
+            0 => self.spent += cost,
+            _ => self.charge(cost),
+        }
         probes.iter().for_each(|probe| self.candidates.observe(probe));
         for probe in probes.into_iter().filter(|probe| probe.scenario.threads().len() > 1) {
             let pairs = pairs::of(&probe, self.test, &self.candidates.behaviours);

@@ -128,33 +128,35 @@ impl<'a> Candidates<'a> {
             constructor,
             ..Scenario::empty(2)
         };
-        // The last use of a handle is often followed by its drop, which may close the structure.
-        let ends = |own: &usize| test.operations[*own].name.ends_with(".drop");
-        let first = self.generator.below(2);
-        let drop = self
-            .steps()
-            .filter(ends)
-            .find(|own| test.operations[*own].receiver == test.operations[pair[first]].receiver);
-        let drop = drop.filter(|_| prefix > 0 && self.generator.below(2) == 0);
+        // The drop of a handle may close the structure.
+        let drops = Vec::from_iter(self.steps().filter(|own| test.operations[*own].name.ends_with(".drop")));
+        let drop = drops.get(self.generator.below(drops.len())).copied();
+        let (drop, first) = (
+            drop.filter(|_| prefix > 0 && self.generator.below(2) == 0),
+            self.generator.below(2),
+        );
         for _ in usize::from(drop.is_some())..prefix {
             let operation = *changing.get(self.generator.below(changing.len()))?;
             scenario.parts[0].extend(self.generator.step(operation));
         }
-        // A later call of the prefix keeps its random key.
-        let colliding = scenario.parts[0].len().min(1);
         (scenario.parts[1], scenario.parts[2]) = (self.generator.step(pair[0]), self.generator.step(pair[1]));
         scenario.parts[1 + first].extend(drop.into_iter().flat_map(|drop| self.generator.step(drop)));
-        let (prefix, threads) = scenario.parts.split_first_mut()?;
-        for call in prefix[..colliding].iter_mut().chain(threads.iter_mut().flatten()) {
+        scenario.is_valid(test).then(|| self.colliding(scenario))
+    }
+
+    /// Gives one key to the first call of the prefix and to all calls of the threads.
+    fn colliding(&self, mut scenario: Scenario) -> Scenario {
+        let (prefix, threads) = scenario.parts.split_at_mut(1);
+        for call in prefix[0].iter_mut().take(1).chain(threads.iter_mut().flatten()) {
             let mut arguments = call
                 .arguments
                 .iter_mut()
-                .zip(&test.operations[call.operation].arguments);
+                .zip(&self.test.operations[call.operation].arguments);
             if let Some((key, domain)) = arguments.find(|(_, domain)| **domain != Domain::Unique) {
                 *key = least(domain);
             }
         }
-        scenario.is_valid(test).then_some(scenario)
+        scenario
     }
 
     /// The operations with which a step can begin.
@@ -189,7 +191,12 @@ impl<'a> Candidates<'a> {
                 .count();
         let mut parts = [vec![0], vec![1; threads], vec![0]].concat();
         (threads..size).for_each(|_| parts[self.generator.below(threads + 1)] += 1);
-        self.generator.scenario(&parts)
+        let scenario = self.generator.scenario(&parts)?;
+        Some(if self.generator.below(2) == 0 {
+            self.colliding(scenario)
+        } else {
+            scenario
+        })
     }
 
     /// A parent with further steps, which may be in a further thread.

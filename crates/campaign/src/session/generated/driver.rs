@@ -23,15 +23,16 @@ use deadheat_report::scenario::Scenarios;
 use deadheat_report::{Finding, Remaining, Stop};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named or
 /// is searched again.
 const PATIENCE: u64 = 12;
 const SHRINKING_PATIENCE: u64 = 40;
 const LONG_PATIENCE: u64 = 256;
-/// The hunt of a lead may take this long, whatever is left of the budget.
-const PROOF_TIME: Duration = Duration::from_secs(30);
+/// Shrinking and the hunt of a lead may each take 1/N of the budget, or the least time for a proof.
+const LEAD_DIVISOR: u32 = 6;
+const PROOF_TIME: Duration = Duration::from_secs(10);
 /// Leads are still shrunk and followed for this long after the budget has ended.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -280,7 +281,8 @@ impl<'a> Driver<'a> {
     /// Shrinks the scenario of a lead, for at most `grace` after the deadline, and has it proven.
     fn follow(&mut self, mut lead: Lead, grace: Duration) -> Result<(), HuntError> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
-        self.stage.set_deadline(deadline.and_then(|end| end.checked_add(grace)));
+        let ends = deadline.map(|end| [end.checked_add(grace), Instant::now().checked_add(self.lead_time())]);
+        self.stage.set_deadline(ends.into_iter().flatten().flatten().min());
         let mut tried = BTreeSet::new();
         loop {
             let candidates = smaller(&lead.scenario, &self.test.description).into_iter();
@@ -306,6 +308,11 @@ impl<'a> Driver<'a> {
         self.hunt_scenario(&lead.scenario, Some(&lead))
     }
 
+    fn lead_time(&self) -> Duration {
+        let budget = self.options.scenario_budget.or(self.options.budget);
+        (budget.unwrap_or_default() / LEAD_DIVISOR).max(PROOF_TIME)
+    }
+
     /// An ordinary hunt of one scenario. With a lead, it only proves and explains that.
     fn hunt_scenario(&mut self, scenario: &Scenario, followed: Option<&Lead>) -> Result<(), HuntError> {
         let (was_seen, lead) = (followed.is_some(), followed.and_then(|lead| lead.plan.clone()));
@@ -320,13 +327,10 @@ impl<'a> Driver<'a> {
                 Effort::Normal
             },
             requires_exhaustive: self.options.requires_exhaustive && is_named,
-            budget: Some(
-                self.options
-                    .budget
-                    .filter(|_| !was_seen)
-                    .unwrap_or_default()
-                    .max(PROOF_TIME),
-            ),
+            budget: Some(match self.options.budget {
+                Some(budget) if !was_seen => budget.max(PROOF_TIME),
+                _ => self.lead_time(),
+            }),
             earlier: Earlier {
                 sites: self.hunt.handed_on.sites.clone(),
                 ..Earlier::default()
