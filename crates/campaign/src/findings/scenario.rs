@@ -1,6 +1,6 @@
 //! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
 
-use deadheat_api::protocol::check::{Specification, Verdict, is_failure};
+use deadheat_api::protocol::check::{Specification, Verdict, is_failure, is_final};
 use deadheat_api::protocol::description::{Description, Domain, Operation};
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::orders;
@@ -12,8 +12,6 @@ use std::collections::BTreeSet;
 /// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
 const MAX_ALLOWED: usize = 64;
 const MAX_EXEMPTIONS: usize = 2;
-/// A caller does not try again after a result with one of these parts, so a value that is still there is lost.
-const FINAL_FAILURES: [&str; 4] = ["Disconnected", "Closed", "(RecvError", "(SendError"];
 
 /// What the serial runs have against a run.
 pub fn violation(run: &Run) -> Option<Violation> {
@@ -105,14 +103,14 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     let (test, history) = (&executed.test.description, &executed.history);
     let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
     let operations = Vec::from_iter(executed.scenario.calls().map(|(_, call)| call.operation));
-    // A key that a lookup misses is a lost value to its caller.
+    // A value is lost to a caller whose lookup misses its key, or who is told that the structure is closed.
     let is_lookup = |operation: &Operation| {
         let has_key = operation.arguments.iter().any(|domain| *domain != Domain::Unique);
         has_key && !operation.name.contains("try_")
     };
     let is_harmless = |number: &usize| match &history.entries[*number].outcome {
         _ if is_lookup(&test.operations[operations[*number]]) => false,
-        history::Outcome::Returned(result) if FINAL_FAILURES.iter().any(|word| result.contains(word)) => false,
+        history::Outcome::Returned(result) if is_final(result) => false,
         history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
             let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
             is_failure(result) || alike.all(|call| only_observes(stage, executed, call))

@@ -132,12 +132,13 @@ impl Check<'_> {
                 _ => vec![Vec::new(), failed],
             };
         let scenarios = Vec::from_iter(subsets.iter().map(|omitted| self.without(omitted)));
-        // A call with a timeout may have succeeded because another came while it waited.
-        let has_succeeded = |call: &usize| {
+        // A call with a timeout may have ended early because another came while it waited.
+        let has_ended_early = |call: &usize| {
             let outcome = &self.history.entries[*call].outcome;
-            matches!(outcome, Outcome::Returned(result) if !is_failure(result)) && self.history.overlaps(*call)
+            matches!(outcome, Outcome::Returned(result) if !is_failure(result) || is_final(result))
+                && self.history.overlaps(*call)
         };
-        let hasty = Vec::from_iter((0..self.history.entries.len()).filter(has_succeeded));
+        let hasty = Vec::from_iter((0..self.history.entries.len()).filter(has_ended_early));
         // Few orders keep real time, and one of them explains most histories.
         let paces = [Pace::Usual(&[]), Pace::Usual(&hasty), Pace::Patient].into_iter();
         let stages = [true, false].into_iter().take(if self.is_real_time { 1 } else { 2 });
@@ -244,6 +245,13 @@ pub fn is_failure(result: &str) -> bool {
     ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "nullptr"]
         .iter()
         .any(|start| result.starts_with(start))
+}
+
+/// Whether a result says that the structure is closed, so that its caller does not try again.
+pub fn is_final(result: &str) -> bool {
+    ["Disconnected", "Closed", "(RecvError", "(SendError"]
+        .iter()
+        .any(|word| result.contains(word))
 }
 
 /// The operations whose results differ between two runs.

@@ -125,7 +125,7 @@ fn correct_structures_are_clean(place: &Place) {
     };
     let (alone, together) = (report("1"), report("8"));
     let tests = alone["tests"].as_array().unwrap();
-    assert_eq!(tests.len(), 8);
+    assert_eq!(tests.len(), 9);
     assert!(alone["stats"]["scenarios"]["exhaustive"].as_u64() > Some(50), "{alone}");
     for (test, again) in tests.iter().zip(together["tests"].as_array().unwrap()) {
         assert!(

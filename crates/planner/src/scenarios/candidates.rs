@@ -128,20 +128,36 @@ impl<'a> Candidates<'a> {
             constructor,
             ..Scenario::empty(2)
         };
-        // The drop of a handle may close the structure.
-        let drops = Vec::from_iter(self.steps().filter(|own| test.operations[*own].name.ends_with(".drop")));
-        let drop = drops.get(self.generator.below(drops.len())).copied();
-        let (drop, first) = (
-            drop.filter(|_| prefix > 0 && self.generator.below(2) == 0),
-            self.generator.below(2),
-        );
-        for _ in usize::from(drop.is_some())..prefix {
+        // One step of the prefix may give way to the drop of a handle, which can close the structure, or to a further waiter.
+        let drop = self.any_step(|_, own| test.operations[own].name.ends_with(".drop"));
+        let waiter = self
+            .any_step(Self::may_wait)
+            .filter(|_| pair.iter().any(|own| self.may_wait(*own)));
+        let further = match self.generator.below(3) {
+            _ if prefix == 0 => None,
+            0 => drop.map(|drop| (1 + self.generator.below(2), drop)),
+            1 => waiter.map(|waiter| (3, waiter)),
+            _ => None,
+        };
+        for _ in usize::from(further.is_some())..prefix {
             let operation = *changing.get(self.generator.below(changing.len()))?;
             scenario.parts[0].extend(self.generator.step(operation));
         }
         (scenario.parts[1], scenario.parts[2]) = (self.generator.step(pair[0]), self.generator.step(pair[1]));
-        scenario.parts[1 + first].extend(drop.into_iter().flat_map(|drop| self.generator.step(drop)));
+        if let Some((part, operation)) = further {
+            scenario.parts.resize(scenario.parts.len().max(part + 2), Vec::new());
+            scenario.parts[part].extend(self.generator.step(operation));
+        }
         scenario.is_valid(test).then(|| self.colliding(scenario))
+    }
+
+    fn any_step(&mut self, fits: impl Fn(&Self, usize) -> bool) -> Option<usize> {
+        let fitting = Vec::from_iter(self.steps().filter(|own| fits(self, *own)));
+        fitting.get(self.generator.below(fitting.len())).copied()
+    }
+
+    fn may_wait(&self, operation: usize) -> bool {
+        self.behaviours.blocks(operation) || self.test.operations[operation].name.ends_with(".start")
     }
 
     /// Gives one key to the first call of the prefix and to all calls of the threads.

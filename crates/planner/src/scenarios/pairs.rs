@@ -169,6 +169,8 @@ pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> 
                 .iter()
                 .filter(|c| a.thread < b.thread && b.thread < c.thread)
             {
+                let weight = SHAPES / 4 * factor.max(c.factor);
+                add(weight, vec![a.shape, b.shape, c.shape], 6, &[a, b, c]);
                 add(
                     2 * TRIPLE,
                     [a, b, c].map(|call| call.operation as u64).into(),

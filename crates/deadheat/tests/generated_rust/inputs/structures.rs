@@ -91,6 +91,25 @@ fn correct_timeouts() {
         .run();
 }
 
+/// A waiter gets another error than a call that comes after `close`.
+#[test]
+fn correct_close_during_a_timeout() {
+    Test::new(|| (Mutex::new(false), Condvar::new()))
+        .op("close", |(is_closed, changed)| {
+            *is_closed.lock().unwrap() = true;
+            changed.notify_all();
+        })
+        .op("wait", |(is_closed, changed)| {
+            let (guard, timeout) = (is_closed.lock().unwrap(), Duration::from_millis(1));
+            Err::<(), _>(match *guard {
+                true => "Closed before",
+                false if *changed.wait_timeout(guard, timeout).unwrap().0 => "Closed meanwhile",
+                false => "Timeout",
+            })
+        })
+        .run();
+}
+
 /// A thread gets the next number in its first call, whatever that is. Only thread 0 can set the flag.
 #[test]
 fn correct_thread_numbers() {
