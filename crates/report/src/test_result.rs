@@ -502,6 +502,12 @@ fn repeats_the_reason(left: &Remaining) -> bool {
     )
 }
 
+/// A generated test can be clean although it has left out scenarios or results.
+fn needs_attention(test: &TestResult) -> bool {
+    let is_omission = |notice: &Notice| matches!(notice, Notice::Generated(_));
+    test.status.needs_attention() || test.notices.iter().any(is_omission)
+}
+
 /// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.
 pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     let mut out = String::new();
@@ -509,10 +515,10 @@ pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
         return out;
     }
     // After an interrupt or `--fail-fast` there may be thousands that never started.
-    let is_listed = |test: &&TestResult| test.status.needs_attention() && test.reason != Some(Reason::NotStarted);
+    let is_listed = |test: &&TestResult| needs_attention(test) && test.reason != Some(Reason::NotStarted);
     for test in tests.iter().filter(|test| all || is_listed(test)) {
         let _ = writeln!(out, "{}", test.line());
-        if test.status.needs_attention() {
+        if needs_attention(test) {
             for note in crate::notice::for_terminal(&test.notices, verbose) {
                 let _ = writeln!(out, "{:>16} {}", "note:", printable(&note));
             }

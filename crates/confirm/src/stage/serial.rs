@@ -184,10 +184,11 @@ impl Specification for Serial<'_> {
         }
     }
 
-    fn run_patiently(&mut self, scenario: &Scenario, order: &[usize]) -> Option<History> {
+    fn run_patiently(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History> {
+        let variant = format!("{PATIENT} {HASTY} {}", numbers(hasty));
         let runs = self
             .has_single_runs()
-            .then(|| self.in_order(scenario, order, PATIENT))??;
+            .then(|| self.in_order(scenario, order, &variant))??;
         runs.first().cloned()
     }
 

@@ -19,8 +19,8 @@ pub trait Specification {
     /// The run with this order and these [hasty](super::HASTY) calls. None if it crashes or does not end.
     fn run(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History>;
 
-    /// The [patient](super::PATIENT) run with this order, if there can be one.
-    fn run_patiently(&mut self, _scenario: &Scenario, _order: &[usize]) -> Option<History> {
+    /// The [patient](super::PATIENT) run with this order and these hasty calls, if there can be one.
+    fn run_patiently(&mut self, _scenario: &Scenario, _order: &[usize], _hasty: &[usize]) -> Option<History> {
         None
     }
 
@@ -43,13 +43,12 @@ impl<F: FnMut(&Scenario) -> Option<SerialRuns>> Specification for F {
     }
 }
 
-/// How long a serial run waits for its calls.
+/// How long a serial run waits for its calls, other than the hasty ones that are listed.
 #[derive(Clone, Copy)]
 enum Pace<'a> {
-    /// With these hasty calls.
     Usual(&'a [usize]),
     /// A call that only takes long, as with a calibration or a long timeout, does not count as blocked.
-    Patient,
+    Patient(&'a [usize]),
 }
 
 /// Subsets of failed calls are tried for this many. With more, only none and all are.
@@ -140,7 +139,13 @@ impl Check<'_> {
         };
         let hasty = Vec::from_iter((0..self.history.entries.len()).filter(has_ended_early));
         // Few orders keep real time, and one of them explains most histories.
-        let paces = [Pace::Usual(&[]), Pace::Usual(&hasty), Pace::Patient].into_iter();
+        let paces = [
+            Pace::Usual(&[]),
+            Pace::Usual(&hasty),
+            Pace::Patient(&[]),
+            Pace::Patient(&hasty),
+        ]
+        .into_iter();
         let stages = [true, false].into_iter().take(if self.is_real_time { 1 } else { 2 });
         let stages = stages.flat_map(|is_real_time| paces.clone().map(move |pace| (is_real_time, pace)));
         let mut attempts = stages.flat_map(|stage| scenarios.iter().map(move |scenario| (scenario, stage)));
@@ -154,10 +159,10 @@ impl Check<'_> {
             .any(&mut |order| {
                 let run = match pace {
                     Pace::Usual(hasty) => serial.run(scenario, order, hasty),
-                    Pace::Patient => serial
+                    Pace::Patient(hasty) => serial
                         .run(scenario, order, &[])
                         .filter(|usual| history.returns_from_a_call_that_blocks_in(usual))
-                        .and_then(|_| serial.run_patiently(scenario, order)),
+                        .and_then(|_| serial.run_patiently(scenario, order, hasty)),
                 };
                 let run = run.filter(|run| run.panic().is_none());
                 *is_unknown |= run.is_none() && matches!(pace, Pace::Usual([]));

@@ -119,10 +119,11 @@ impl History {
         self.entries.iter().any(|entry| entry.outcome == Outcome::Pending)
     }
 
-    /// Whether a call that returned here stays pending in the other history.
-    pub fn returns_from_a_call_that_blocks_in(&self, other: &History) -> bool {
-        let mut both = self.entries.iter().zip(&other.entries);
-        both.any(|(own, other)| own.returned.is_some() && other.outcome == Outcome::Pending)
+    /// Whether a call that returned here has blocked in a serial run.
+    pub fn returns_from_a_call_that_blocks_in(&self, serial: &History) -> bool {
+        let has_blocked = |call: usize| serial.entries[call].outcome == Outcome::Pending || serial.overlaps(call);
+        (0..self.entries.len().min(serial.entries.len()))
+            .any(|call| self.entries[call].returned.is_some() && has_blocked(call))
     }
 
     /// The number and the message of the first call that panicked.

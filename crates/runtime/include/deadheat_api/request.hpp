@@ -30,6 +30,7 @@ inline void serve(const std::shared_ptr<const Definition>& test, unsigned last_l
         const Faults collected;
         const auto serial = [&] { return std::make_shared<SerialRun>(test, scenario, tool); };
         const auto words = split(lines[0], ' ');
+        const bool is_patient = std::count(words.begin(), words.end(), "patient") > 0;
         Order named, hasty;
         Order* list = &named;
         for (const auto word : words) {
@@ -43,7 +44,7 @@ inline void serve(const std::shared_ptr<const Definition>& test, unsigned last_l
             run->hasten(hasty);
             begin();
             if (words.back() == "twice") run->make_twice(order, virtual_patience, serial(), begin);
-            else run->make(order, words.back() == "patient" ? 100 * virtual_patience : virtual_patience);
+            else run->make(order, is_patient ? 100 * virtual_patience : virtual_patience);
         }
     }
 }

@@ -101,7 +101,8 @@ fn correct_close_during_a_timeout() {
         })
         .op("wait", |(is_closed, changed)| {
             let (guard, timeout) = (is_closed.lock().unwrap(), Duration::from_millis(1));
-            Err::<(), _>(match *guard {
+            let was_closed = *guard;
+            Err::<(), _>(match was_closed {
                 true => "Closed before",
                 false if *changed.wait_timeout(guard, timeout).unwrap().0 => "Closed meanwhile",
                 false => "Timeout",
