@@ -27,6 +27,9 @@ type Statement<'a> = &'a mut dyn FnMut(&AtomicOperation) -> Option<(NonZeroU64, 
 const MAX_ROUNDS: usize = 12;
 /// The runs with random stale reads that must show the finding without a change.
 const MIN_CONTROL_HITS: usize = 2;
+/// The search under a change is so many times as long as the one without, if a test is cheap enough for so many runs.
+const ACCEPTING_FACTOR: u32 = 8;
+const CHEAP_RUNS: u32 = 64;
 /// The probabilities of a stale read and of a switch in the search, in 1/1024.
 const CHANCES: [u32; 3] = [1024, 512, 900];
 const SWITCHES: [u32; 4] = [30, 100, 300, 500];
@@ -160,13 +163,18 @@ impl Search<'_> {
         Ok(false)
     }
 
+    /// What a part of the change leaves of a bug is often rarer than the whole bug.
+    fn accepting_runs(&self) -> u32 {
+        self.runs * if self.runs >= CHEAP_RUNS { ACCEPTING_FACTOR } else { 1 }
+    }
+
     /// A run that shows the finding in spite of these changes.
     fn finds(&self, changes: &[Strengthened]) -> Result<Option<(Plan, Run)>, RunError> {
         let plans = self
             .known
             .iter()
             .cloned()
-            .chain((0..self.runs).map(|number| self.varied(number)));
+            .chain((0..self.accepting_runs()).map(|number| self.varied(number)));
         for plan in plans.take_while(|_| !self.judge.executor.stopped()) {
             let plan = self.under(&plan, changes);
             let run = self.judge.executor.run(&plan)?;

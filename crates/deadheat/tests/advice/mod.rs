@@ -321,3 +321,33 @@ fn one_mutex_across_an_update_is_recommended_only_if_it_covers_every_access() {
     }
     assert_has(&advice(&hunt("destroyed")).concat(), &["keep it alive until"]);
 }
+
+#[test]
+fn no_lock_is_recommended_for_an_access_and_for_its_caller() {
+    let place = Place::new("advice-nested");
+    let source = include_str!("../../../../cases/c/buffers/sorted.c");
+    place.build_with("cc", "p.c", source, &["-O1"]);
+    let (status, report) = place.run(&["hunt", "--budget", "10m", "./p"]);
+    assert!(status == 1 && !report.contains("do the same at p.c:17"), "{report}");
+}
+
+#[test]
+fn advice_for_rust_names_all_loads_and_no_lock_that_both_threads_read() {
+    let hunt = |name: &str, level: &str, source: &str| {
+        let place = Place::new(&format!("advice-{name}"));
+        place.write("p.rs", source);
+        let mut rustc = std::process::Command::new(crate::programs::dist().join("bin/deadheat"));
+        rustc.args(["rustc", "-g", level, "--edition=2021", "p.rs"]);
+        assert!(rustc.current_dir(place.join(".")).status().unwrap().success());
+        place.run(&["hunt", "--budget", "10m", "--seed", "0", "./p"]).1
+    };
+    let source = include_str!("../../../../cases/rust/weak/seqlock.rs");
+    let report = hunt("seqlock", "-Copt-level=1", source);
+    assert_has(&advice(&report).concat(), &["p.rs:20:25 acquire", "p.rs:20:45 acquire"]);
+    let source = include_str!("../../../../cases/rust/rwlock/writes_as_reader.rs");
+    let report = hunt("readers", "-Copt-level=2", source);
+    assert!(
+        report.contains("F1 real") && !report.contains("hold it there"),
+        "{report}"
+    );
+}

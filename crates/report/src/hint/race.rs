@@ -75,6 +75,18 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             )),
         };
     }
+    // One mutex at an access and at its caller would deadlock.
+    let callers = Vec::from_iter(
+        [first, second]
+            .into_iter()
+            .flat_map(|access| access.user_frames().into_iter().skip(1)),
+    );
+    let is_caller = |access: &Access| callers.iter().any(|caller| caller.place() == place(access));
+    if let Some(places) = further_places(finding, others, is_caller) {
+        return observed(format!(
+            "nothing orders the two accesses, and the call at {places} that leads to them races too"
+        ));
+    }
     let remedy = match is_direct {
         true if pairs.iter().any(|(one, _)| one.kind == AccessKind::ReadWrite) => {
             "hold one mutex at both, update the variable with one atomic read-modify-write"
@@ -259,13 +271,16 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
     }
     let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
     // Under another lock it would make a new lock order, and code that the test does not run may have the opposite one.
-    if !lacking.locks.is_empty() || !is_held_locally(holding, taken) {
-        return None;
-    }
+    let keeper = local_keeper(holding, taken).filter(|_| lacking.locks.is_empty())?;
     // Both threads may be in one helper, and only a caller of it has the lock.
     let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
     if place(holding) == here {
-        let (with, without) = callers.find(|(with, without)| !is_same_place(with, without))?;
+        // If both have run the function that locks, both may hold the lock for reading.
+        let ends_search =
+            |(with, without): &(Frame, Frame)| !is_same_place(with, without) || with.function == keeper.function;
+        let (with, without) = callers
+            .find(ends_search)
+            .filter(|(with, without)| !is_same_place(with, without))?;
         let (with, without) = (with.place(), without.place());
         return Some(tested(format!(
             "the call at {with} holds {name}; the one at {without} does not, so hold it there too"
@@ -291,15 +306,13 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
     )))
 }
 
-/// Whether the function that keeps the lock from the stack `taken` to the access is in the file of that access. Otherwise the callers
+/// The function that keeps the lock from the stack `taken` to the access, if it is in the file of that access. Otherwise the callers
 /// of that file decide how long it is held, as for a transaction, and a further use of it may block for that long.
-fn is_held_locally(holding: &Access, taken: &[Frame]) -> bool {
+fn local_keeper<'a>(holding: &Access, taken: &'a [Frame]) -> Option<&'a Frame> {
     let frames = holding.user_frames();
     let mut locking = taken.iter().filter(|frame| is_statement(frame));
     let keeper = locking.find(|caller| frames.iter().any(|frame| frame.function == caller.function));
-    keeper
-        .zip(frames.first())
-        .is_some_and(|(keeper, at)| keeper.file == at.file)
+    keeper.filter(|keeper| frames.first().is_some_and(|at| keeper.file == at.file))
 }
 
 fn locksets(locked: &Access, other: &Access) -> Option<Hint> {
