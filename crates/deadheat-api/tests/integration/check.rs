@@ -154,7 +154,8 @@ fn scenarios_and_descriptions_survive_their_text_and_shrink_to_valid_ones() {
     assert!(scenarios.len() > 50);
     for scenario in scenarios {
         assert_eq!(Scenario::parse(&scenario.text(&test), &test).as_ref(), Ok(&scenario));
-        let is_smaller = |less: &Scenario| less.is_valid(&test) && less.calls().count() < scenario.calls().count();
+        let size = |of: &Scenario| (of.calls().count(), of.threads().concat().len());
+        let is_smaller = |less: &Scenario| less.is_valid(&test) && size(less) < size(&scenario);
         assert!(smaller(&scenario, &test).iter().all(is_smaller));
     }
 }
