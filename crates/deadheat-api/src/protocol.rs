@@ -18,7 +18,7 @@ pub const RUN: &str = "run";
 pub const SERIAL: &str = "serial";
 /// The same for only the first and the last order.
 pub const PROBE: &str = "probe";
-/// The first word of a request for one serial run. The parts of its [order](orders) follow, and at most one of the next three words.
+/// The first word of a request for one serial run. The parts of its [order](orders) follow, and then any of the next four words, in their order.
 pub const ORDER: &str = "order";
 /// A call counts as blocked only after a much longer time.
 pub const PATIENT: &str = "patient";

@@ -103,7 +103,7 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     let (test, history) = (&executed.test.description, &executed.history);
     let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
     let operations = Vec::from_iter(executed.scenario.calls().map(|(_, call)| call.operation));
-    // A value is lost to a caller whose lookup misses its key, or who is told that the structure is closed.
+    // A caller loses a value if a lookup misses its key, or if a call reports that the structure is closed.
     let is_lookup = |operation: &Operation| {
         let has_key = operation.arguments.iter().any(|domain| *domain != Domain::Unique);
         has_key && !operation.name.contains("try_")
