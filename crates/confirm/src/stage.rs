@@ -332,16 +332,22 @@ impl Stage {
         self.controlled(plan, &self.given(plan), Begin::FromScratch)
     }
 
+    /// Learns the uses of freed blocks that the baseline's schedule shows at this plan's targets, the start-up included.
+    pub(crate) fn learn_ordinary_uses(&self, plan: &Plan) -> Result<(), RunError> {
+        if let Some(ordinary) = self.freed_uses.question(plan) {
+            self.freed_uses
+                .learn(&ordinary, &mut self.run_whole(&ordinary)?.records);
+        }
+        Ok(())
+    }
+
     fn run_with(&self, plan: &Plan, given: Plan, begin: Begin) -> Result<Run, RunError> {
         let _turn = self.shared_files.take_turn();
         let mut run = self.controlled(plan, &given, begin)?;
         self.ordinary_ends.set_apart(&mut run.records);
         self.freed_uses.leave_out(&mut run.records);
-        if !run.records.freed_uses.is_empty()
-            && let Some(ordinary) = self.freed_uses.question(plan)
-        {
-            self.freed_uses
-                .learn(&ordinary, &mut self.run_whole(&ordinary)?.records);
+        if !run.records.freed_uses.is_empty() {
+            self.learn_ordinary_uses(plan)?;
             self.freed_uses.leave_out(&mut run.records);
         }
         self.check_shared_files(&run)?;

@@ -286,15 +286,6 @@ fn no_ordering_is_recommended_for_a_value_that_the_load_has_passed_over() {
 }
 
 #[test]
-fn a_race_of_two_frees_and_the_double_free_are_one_finding() {
-    let hunt = hunter(
-        "twice.cpp",
-        include_str!("../../../../cases/cpp/object/deleted_twice.cpp"),
-    );
-    assert_has(&hunt(""), &["deadheat proved 1 bug "]);
-}
-
-#[test]
 fn the_place_to_fix_is_shown_behind_wrappers_and_harmless_reads() {
     let hunt = hunter("hidden.cpp", include_str!("hidden_places.cpp"));
     let parts = [

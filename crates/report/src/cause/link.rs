@@ -284,16 +284,6 @@ impl<'a> Race<'a> {
             && users.any(|user| block.used.stack.iter().any(|frame| is_same_line(frame, user)))
     }
 
-    /// Whether both sides free the block, and the failure is a double free at one of them.
-    fn is_double_free(&self, failure: &Finding) -> bool {
-        let again = failure.freed.as_ref().and_then(|block| user_frame(&block.used.stack));
-        self.finding
-            .accesses
-            .iter()
-            .all(|access| access.kind == AccessKind::Free)
-            && again.is_some_and(|again| self.sides.iter().any(|side| is_same_line(&side.frames[0], again)))
-    }
-
     /// The statements of a library are in most scenarios, so one of them is no evidence for a violation.
     fn explains_violation(&self, failure: &Finding, scenario: &Scenario) -> bool {
         let own = self.finding.scenario.as_ref();
@@ -309,7 +299,7 @@ impl<'a> Race<'a> {
     }
 
     fn explains(&self, failure: &Finding) -> bool {
-        if self.shares_weak_ordering(failure) || self.outlives_same_teardown(failure) || self.is_double_free(failure) {
+        if self.shares_weak_ordering(failure) || self.outlives_same_teardown(failure) {
             return true;
         }
         if let Some(scenario) = failure

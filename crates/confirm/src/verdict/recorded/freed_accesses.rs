@@ -52,6 +52,8 @@ impl Judge<'_> {
         plan.extension.second.keeps_freed_blocks = true;
         let run = self.executor.run(&plan)?;
         if run.records.freed_uses.is_empty() {
+            // A run from a checkpoint misses the uses before the first thread is created.
+            self.executor.learn_ordinary_uses(&plan)?;
             return Ok(None);
         }
         let (plan, run) = self.with_end(plan, run)?;
