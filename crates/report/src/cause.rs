@@ -26,7 +26,7 @@ pub const FAMILY_DIGITS: usize = 8;
 /// One finding as a user counts it: the entries with one cause.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group<'a> {
-    /// Never empty. The first has the strongest verdict, and stands for the group.
+    /// Never empty. The first has the best [rank](Finding::rank), and stands for the group.
     pub entries: Vec<&'a Finding>,
 }
 
@@ -70,7 +70,7 @@ fn grouped_by<'a>(entries: impl IntoIterator<Item = &'a Finding>, key: impl Fn(&
         // A race says more than a failure, and a use after free more than the crash that follows it.
         group.entries.sort_by_key(|entry| {
             let is_failure = entry.accesses.is_empty();
-            (Reverse(entry.verdict), is_failure, is_failure && entry.freed.is_none(), entry.channel.is_some())
+            (entry.rank(), is_failure, is_failure && entry.freed.is_none(), entry.channel.is_some())
         });
     }
     groups

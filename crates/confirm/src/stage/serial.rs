@@ -13,7 +13,7 @@ use deadheat_api::protocol::{ALIVE, HASTY, ORDER, PATIENT, SERIAL, TWICE, orders
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::scenario::Values;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -27,6 +27,8 @@ struct Kept {
     histories: usize,
     /// The numbers of the tests and operations whose results were not compared.
     varying: BTreeSet<(u32, Variation, usize)>,
+    /// The tests and scenarios in which that happened.
+    uncompared: HashSet<(u32, Scenario)>,
 }
 
 /// Why results differ between serial runs of the same order.
@@ -141,6 +143,11 @@ impl Serial<'_> {
         own.map(|(.., operation)| *operation).collect()
     }
 
+    /// Whether every result of this scenario that counts has been compared so far.
+    pub fn has_compared_all(&self, scenario: &Scenario) -> bool {
+        !self.kept().uncompared.contains(&(self.test.number, scenario.clone()))
+    }
+
     fn note(&self, reason: Variation, varying: &[usize]) {
         let numbered = varying.iter().map(|operation| (self.test.number, reason, *operation));
         self.kept().varying.extend(numbered);
@@ -200,9 +207,14 @@ impl Specification for Serial<'_> {
         );
         self.note(Variation::Repetition, &repeated);
         self.note(Variation::ThreadNumbers, &numbered);
-        match numbered.is_empty() {
+        let varying = match numbered.is_empty() {
             true => repeated,
             false => scenario.calls().map(|(_, call)| call.operation).collect(),
+        };
+        let operations = &self.test.description.operations;
+        if varying.iter().any(|operation| !operations[*operation].is_ignored) {
+            self.kept().uncompared.insert((self.test.number, scenario.clone()));
         }
+        varying
     }
 }

@@ -58,6 +58,12 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
     assert!(status == 0 && report.contains("6 tests:"), "{report}");
     assert!(report.contains("scenarios of up to 4 threads"), "{report}");
 
+    // Results that depend on thread numbers are not compared, so the search of their scenario is not exhaustive.
+    let named = ["test", "./structures", "--filter", "Uncompared", "--budget", "10m"];
+    let (status, report) = place.run(&[&named[..], &["--require-exhaustive"]].concat());
+    assert!(status == 3 && report.contains("depend on thread numbers"), "{report}");
+    assert!(!report.contains("1 exhaustive") && !report.contains("1 of them"), "{report}");
+
     for (name, parts) in FAULTS {
         let (status, report) = test(name, "normal");
         assert_eq!(status, 1, "{name}: {report}");

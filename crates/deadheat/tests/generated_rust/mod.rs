@@ -50,7 +50,7 @@ fn from_a_new_test_to_a_verified_fix() {
     place.write("src/lib.rs", include_str!("inputs/ticket.rs"));
     let (status, output) = cargo(&place, &["new-test", "Tickets", "--offline"]);
     assert_eq!(status, 0, "{output}");
-    let (status, report) = cargo(&place, &["test", "--test", "tickets_concurrent"]);
+    let (status, report) = cargo(&place, &["test", "--test", "tickets_concurrent", "--budget", "10m"]);
     assert!(status == 1 && report.contains("take() -> 0 | take() -> 0"), "{report}");
     assert!(
         report.contains("--> src/lib.rs:"),
@@ -147,6 +147,8 @@ fn each_bug_is_found(place: &Place) {
                 "--effort",
                 effort,
                 "--fail-fast",
+                "--budget",
+                "10m",
                 "--",
                 "--exact",
                 name,

@@ -59,7 +59,7 @@ impl fmt::Display for GeneratedNotice {
             GeneratedNotice::FailingConstructor { name, message } => write!(f, "the constructor `{name}` was left out, because it panics: {message}"),
             GeneratedNotice::VaryingResults(operations) => write!(
                 f,
-                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times and hash orders out of results",
+                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times, thread numbers and hash orders out of results",
                 operations.join("`, `")
             ),
             GeneratedNotice::ThreadNumbers(operations) => write!(

@@ -172,9 +172,10 @@ impl<'a> Driver<'a> {
             Some(_) if self.stage.stopped() => {}
             Some(failure) => self.fails_serially(scenario, failure),
             None => {
+                let is_checked = !search.has_sign && self.stage.serial(self.test).has_compared_all(scenario);
                 self.counts = self.counts.plus(Scenarios {
                     tried: 1,
-                    exhaustive: (search.searched.is_exhaustive && !search.has_sign).into(),
+                    exhaustive: (search.searched.is_exhaustive && is_checked).into(),
                     max_threads: scenario.threads().len() as u32,
                     max_calls: scenario.threads().iter().flatten().count() as u32,
                     passed_over: 0,
@@ -373,6 +374,12 @@ impl<'a> Driver<'a> {
         if !is_named {
             let stats = &mut own.report.stats;
             (stats.executions, stats.search, stats.candidates, stats.settled) = Default::default();
+        }
+        if is_named && !self.stage.serial(self.test).has_compared_all(scenario) {
+            own.report.stats.executions = None;
+            if self.options.requires_exhaustive {
+                Remaining::NotExhaustive { count: 1 }.add_to(&mut own.report.stats.remaining);
+            }
         }
         // A scenario that always fails is a finding, or is counted as a failing scenario.
         own.report

@@ -297,11 +297,16 @@ struct ThreadNumber {
     int value = 0;
 };
 
+static int bump(std::vector<std::atomic<int>>& counts) {
+    thread_local ThreadNumber number;
+    return ++counts[static_cast<std::size_t>(number.value)];
+}
+
+TEST(Uncompared, Results) {
+    deadheat::Test([] { return std::vector<std::atomic<int>>(16); }).op("bump", bump).scenario("bump() | bump()").run();
+}
+
 TEST(Correct, ThreadNumbers) {
-    const auto bump = [](std::vector<std::atomic<int>>& counts) {
-        thread_local ThreadNumber number;
-        return ++counts[static_cast<std::size_t>(number.value)];
-    };
     const auto make_slowly = [] {
         std::this_thread::sleep_for(std::chrono::seconds(1));
         return std::vector<std::atomic<int>>(16);
