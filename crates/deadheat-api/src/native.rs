@@ -76,6 +76,7 @@ impl Specification<'_> {
                     hasty: &[],
                 }
                 .run(vec![log], || ())
+                .0
             };
             let (earlier_panics, mut history) = (panics::count(), attempt(self.patience));
             if history.leaked.is_none() && panics::count() > earlier_panics {

@@ -73,6 +73,7 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
             Some(PROBE) => vec![orders::first(&scenario), orders::last(&scenario)],
             _ => [orders::all(&scenario), vec![orders::first(&scenario)]].concat(),
         };
+        let mut has_left_threads = false;
         for order in &orders {
             let serial = Serial {
                 definition: &definition,
@@ -90,10 +91,12 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
                 },
                 hasty: &hasty,
             };
-            serial.run(
-                (0..=usize::from(words.contains(&TWICE))).map(|_| log()).collect(),
-                begin,
-            );
+            let logs = (0..=usize::from(words.contains(&TWICE))).map(|_| log()).collect();
+            has_left_threads |= !serial.run(logs, begin).1;
+        }
+        // A thread that is left behind may spin, which would slow down all later runs. The other scenarios get a new process.
+        if has_left_threads && mode == Some(PROBE) {
+            break;
         }
     }
     if mode.is_some() {

@@ -102,8 +102,8 @@ pub(crate) struct Serial<'a> {
 
 impl Serial<'_> {
     /// Makes one run for each log, on one main thread, until a run does not end. `begin` is called before each. Returns the history of the
-    /// last, if its log is native.
-    pub fn run(&self, logs: Vec<Log>, begin: impl Fn()) -> History {
+    /// last, if its log is native, and whether it has ended.
+    pub fn run(&self, logs: Vec<Log>, begin: impl Fn()) -> (History, bool) {
         let parts = self.scenario.parts.len();
         let gate = || Gate {
             state: Mutex::new(State {
@@ -144,11 +144,11 @@ impl Serial<'_> {
             history = log.close();
             if !is_over {
                 restart::blocked_calls(self, gate, log);
-                return history;
+                return (history, false);
             }
         }
         _ = main.join();
-        history
+        (history, true)
     }
 
     /// Returns whether the run has ended.

@@ -4,7 +4,7 @@
 //! Candidates are pairs of operations, random scenarios and grown ones. They first get a *probe*: two serial runs, which cost
 //! a small part of a search and show the path that each call takes. Only candidates that would run new pairs of paths concurrently
 //! are searched. A scenario whose search shows new edges is grown into candidates of the next size. Operations that only observe the
-//! structure are chosen less often, and never run only beside each other.
+//! structure are chosen less often, and run only beside each other when nothing else is new.
 
 mod behaviour;
 mod candidates;

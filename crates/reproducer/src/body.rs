@@ -30,6 +30,7 @@ pub(crate) struct Body<'a> {
     pub round: String,
     pub keeps: bool,
     pub has_futures: bool,
+    pub awaits_guards: bool,
 }
 
 /// The variable of each kind of handle that a thread has.

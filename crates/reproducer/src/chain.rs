@@ -29,11 +29,20 @@ pub(crate) enum Action {
     Guard,
     TryGuard,
     Start,
+    /// It starts a future that may give a guard.
+    StartGuard,
     Poll,
     Await,
     Drop,
     /// It replaces a handle by a new one or a clone.
     Replace,
+}
+
+impl Action {
+    /// Whether it makes a future.
+    pub fn starts(self) -> bool {
+        matches!(self, Action::Start | Action::StartGuard)
+    }
 }
 
 pub(crate) struct Operation<'a> {
@@ -129,6 +138,14 @@ impl<'a> Chain<'a> {
                 for (suffix, action) in [("poll", Action::Poll), ("await", Action::Await), ("drop", Action::Drop)] {
                     self.add(format!("{prefix}{name}.{suffix}"), action, future);
                 }
+            }
+            ("future_guard", &[name, code, list]) => {
+                let name = text(name)?;
+                let guard = self.add_kind(&format!("{name}_guard"), Origin::Held);
+                listed(self, format!("{name}.start"), Action::StartGuard, code, Some(guard));
+                self.add(format!("{prefix}{name}.poll"), Action::Poll, guard);
+                self.add(format!("{prefix}{name}.await"), Action::Await, guard).consumes = false;
+                self.list(list, guard, &format!("{prefix}{name}."))?;
             }
             ("first" | "second", &[name, list]) if self.is_pair => {
                 let (name, handle) = (text(name)?, if stem == "first" { 1 } else { 2 });

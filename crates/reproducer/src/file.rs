@@ -130,6 +130,7 @@ fn harness_module(name: &str, scenario: &Scenario, body: &Body) -> String {
         (true, include_str!("../templates/rounds.rs")),
         (body.keeps, include_str!("../templates/keep.rs")),
         (body.has_futures, include_str!("../templates/futures.rs")),
+        (body.awaits_guards, include_str!("../templates/future_guards.rs")),
         (scenario.restarted.is_some(), include_str!("../templates/restart.rs")),
     ];
     let sections = Vec::from_iter(sections.iter().filter(|(is_used, _)| *is_used).map(|(_, text)| *text));

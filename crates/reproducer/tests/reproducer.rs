@@ -108,6 +108,15 @@ fn a_call_acts_on_the_newest_guard_even_if_that_is_missing() {
 }
 
 #[test]
+fn the_guard_of_a_future_is_kept_until_it_is_released() {
+    let calls = "first.start(); first.get() -> (not made); first.poll() -> Some; first.await() -> (not made); \
+                 first.start(); first.await() -> None; first.drop(); first.get() -> 1; first.into() -> 1; \
+                 first.start(); first.await() -> Some; first.drop()";
+    let text = reproducer("locks", &scenario("", &["", calls, "", ""], WRONG));
+    assert_prints(&text, RESULTS);
+}
+
+#[test]
 fn leaks_and_panics_fail() {
     let leak = |call| reproducer("slot", &scenario("", &["", call, "take() -> 0", ""], Some("leak")));
     assert_prints(&leak("lose(1)"), "a payload is never dropped");

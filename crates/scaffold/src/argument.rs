@@ -18,6 +18,10 @@ pub struct Filler<'a> {
     receiver: Option<(&'a str, &'a [Method])>,
     /// The names and types of the values that a scenario provides.
     variables: Vec<(String, String)>,
+    /// Whether the closures and futures that it writes give `Err` or `None`.
+    pub fails: bool,
+    /// Whether it has written one that could.
+    pub is_fallible: bool,
 }
 
 /// Whether an argument is a duration or an instant. The locks of `lock_api` take these as associated types.
@@ -44,6 +48,8 @@ impl<'a> Filler<'a> {
             catalog,
             receiver: None,
             variables: Vec::new(),
+            fails: false,
+            is_fallible: false,
         }
     }
 
@@ -71,6 +77,12 @@ impl<'a> Filler<'a> {
             arguments.push(match input {
                 _ if is_time(name, input) => timeout(function, name, input)?.into(),
                 _ if *input == Type::size() && has_word(name, INDEX_WORDS) => self.fill_one(name, input)? + " - 1",
+                // These are guesses, which the compiler judges. An associated type is usually that of the items.
+                Type::Other => self.fill_one(name, &Type::Payload)?,
+                Type::Generic(_) => self.fill_one(name, &Type::size())?,
+                Type::Bounded(_) => self
+                    .fill_one(name, input)
+                    .or_else(|_| self.fill_one(name, &Type::size()))?,
                 _ => self.fill_one(name, input)?,
             });
         }
@@ -172,9 +184,25 @@ impl<'a> Filler<'a> {
             ("Fn" | "FnMut" | "FnOnce", inputs, Some(output)) => self.closure(inputs, output, bound.name == "FnOnce"),
             ("Into" | "AsRef" | "Borrow", [target], _) => self.fill(name, target),
             ("IntoIterator", _, Some(item)) => Some(format!("[{}]", self.fill(name, item)?)),
-            ("Future", _, Some(output)) => Some(format!("std::future::ready({})", self.fill("value", output)?)),
+            ("Future", _, Some(output)) => Some(format!("std::future::ready({})", self.outcome(output)?)),
             ("RangeBounds", [limit], _) => Some(format!("{}..", self.fill("start", limit)?)),
             _ => None,
+        }
+    }
+
+    /// What a closure or a future gives.
+    fn outcome(&mut self, output: &Type) -> Option<String> {
+        let failure = match output.standard() {
+            Some(("Option", _)) => "None",
+            Some(("Result", [_, Type::Generic(_)])) => "Err(())",
+            Some(("Result", [_, error])) if *error == Type::UNIT => "Err(())",
+            _ => return self.fill("value", output),
+        };
+        self.is_fallible = true;
+        if self.fails {
+            Some(failure.into())
+        } else {
+            self.fill("value", output)
         }
     }
 
@@ -192,7 +220,7 @@ impl<'a> Filler<'a> {
             }
             (Type::Generic(_), None) => "()".into(),
             (Type::Primitive(name), _) if name == "bool" => self.fill("answer", output)?,
-            _ => self.fill("value", output)?,
+            _ => self.outcome(output)?,
         };
         if let Some(last) = names.last_mut().filter(|_| body.contains("current")) {
             *last = "current";

@@ -5,7 +5,7 @@ use crate::catalog::Catalog;
 use crate::instance::Instance;
 use crate::lookup::Subject;
 use crate::rustdoc::{Definition, Item};
-use crate::signature::{Bindings, Function, KEY_TRAITS, Key, NOT_VALUES, Parameter, Type, has_word};
+use crate::signature::{Bindings, Function, Implementation, KEY_TRAITS, Key, NOT_VALUES, Parameter, Type, has_word};
 
 /// Small enough for a scenario to fill a structure.
 pub const CAPACITY: &str = "2";
@@ -121,6 +121,14 @@ fn turbofish(arguments: &[Type]) -> String {
 /// The parameters of a type, with those bounds of its inherent blocks that decide between a key, a number and a payload.
 fn bounded_parameters(definition: &Definition) -> Vec<Parameter> {
     let mut parameters = definition.parameters.clone();
+    // A value of `()` would hide races and double drops, so that default counts only if some methods need it.
+    let needs_unit =
+        |block: &Implementation| matches!(&block.for_type, Type::Named(_, all) if all.contains(&Type::UNIT));
+    if !definition.implementations.iter().any(needs_unit) {
+        for parameter in &mut parameters {
+            parameter.default.take_if(|default| *default == Type::UNIT);
+        }
+    }
     for block in definition
         .implementations
         .iter()

@@ -56,8 +56,6 @@ pub struct Entry {
     reason: Option<String>,
     /// The first form, after it was rejected.
     attempt: Option<String>,
-    /// A line that refers to the operation, and so is left out with it.
-    exemption: Option<String>,
     /// The objects that the call returns. A comment names their methods, unless a group lists them.
     returned: Vec<Object>,
     is_constructor: bool,
@@ -70,7 +68,6 @@ impl Entry {
             forms,
             reason: None,
             attempt: None,
-            exemption: None,
             returned: Vec::new(),
             is_constructor: false,
         }
@@ -102,11 +99,6 @@ impl Entry {
             reason: Some(reason),
             ..Entry::new(name, VecDeque::new())
         }
-    }
-
-    pub fn followed_by(mut self, exemption: String) -> Entry {
-        self.exemption = Some(exemption);
-        self
     }
 
     pub fn returning(mut self, objects: Vec<Object>) -> Entry {
@@ -211,9 +203,6 @@ impl Rendered {
                     self.push_entries(entries, &position);
                     self.push(indent, "})", &position);
                 }
-            }
-            if let Some(exemption) = &entry.exemption {
-                self.push(indent, exemption, &position);
             }
         }
         if parent.is_empty() {

@@ -47,6 +47,7 @@ pub fn entries(
     let has_plain_new = is_plain_new(first) || others.iter().any(|other| is_plain_new(other));
     let wanted = resolved(catalog, &first.output);
     let (mut lines, mut variants, mut comments) = (smaller(first), Vec::new(), Vec::new());
+    let mut seen = std::collections::HashSet::from([(&first.owner, &first.name)]);
     for other in others
         .iter()
         .filter(|other| !(has_plain_new && other.name == "default"))
@@ -55,6 +56,8 @@ pub fn entries(
         let reason = match other.call(CAPACITY) {
             Err(reason) => reason,
             Ok(_) if !is_same_type => "this constructor gives another type".into(),
+            // An alias of the type has the same functions.
+            Ok(_) if other.owner.is_some() && !seen.insert((&other.owner, &other.name)) => continue,
             Ok(_) if lines.len() >= MAX_LINES => format!("the test has {MAX_LINES} further constructors already"),
             Ok(call) => {
                 lines.push((other.name.clone(), call));

@@ -3,7 +3,7 @@
 use crate::argument::Filler;
 use crate::catalog::Catalog;
 use crate::draft::Entry;
-use crate::instance::Instance;
+use crate::instance::{Instance, Method};
 use crate::result::is_plain;
 use crate::signature::Type;
 
@@ -47,6 +47,24 @@ pub fn can_be_held(catalog: &Catalog, held: &Type) -> bool {
                     .iter()
                     .any(|method| method.function.receiver().is_some())
         })
+}
+
+/// A guard that dereferences takes itself under another name than `self`, as in `upgrade(guard: Self)`. This is the method that such a
+/// function stands for, if it consumes the guard. One that borrows it would unlock and lock in one call.
+pub fn as_method(method: &Method, guard: &Instance) -> Option<Method> {
+    let mut function = method.function.clone();
+    let [(name, receiver), others @ ..] = &mut function.inputs[..] else {
+        return None;
+    };
+    let takes_closure = others.iter().any(|(_, input)| matches!(input, Type::Bounded(_)));
+    if name == "self" || receiver.name() != guard.full.name() || takes_closure {
+        return None;
+    }
+    *name = "self".into();
+    Some(Method {
+        function,
+        of_trait: guard.key(),
+    })
 }
 
 /// The operations that read and write the value to which a guard dereferences.

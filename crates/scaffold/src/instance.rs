@@ -5,6 +5,9 @@ use crate::rustdoc::{Definition, Item};
 use crate::signature::{Bindings, Function, Implementation, Key, Type, is_standard};
 use std::rc::Rc;
 
+/// Types can dereference to each other in a cycle.
+const MAX_DEREFERENCES: usize = 3;
+
 pub struct Instance {
     /// The type, with aliases resolved and default arguments added.
     pub full: Type,
@@ -13,7 +16,7 @@ pub struct Instance {
 
 pub struct Method {
     pub function: Function,
-    /// The trait that declares it.
+    /// The trait that declares it, or the type, if a call must name that.
     pub of_trait: Option<Key>,
 }
 
@@ -81,6 +84,21 @@ impl Instance {
     /// An associated type, such as the `Target` of `Deref`.
     pub fn associated(&self, of_trait: &str, name: &str) -> Option<Type> {
         self.implementation(of_trait)?.1.remove(name)
+    }
+
+    /// Its [`Instance::methods`], and then those that it gets through `Deref`.
+    pub fn callable_methods(&self, catalog: &Catalog) -> Vec<Method> {
+        let dereferenced = |own: &Instance| Instance::of(catalog, &own.associated("Deref", "Target")?);
+        let mut methods = self.methods(catalog);
+        for target in std::iter::successors(dereferenced(self), dereferenced).take(MAX_DEREFERENCES) {
+            let mut further = target.methods(catalog);
+            further.retain(|method| {
+                let is_hidden = methods.iter().any(|own| own.function.name == method.function.name);
+                method.function.receiver().is_some() && !is_hidden
+            });
+            methods.append(&mut further);
+        }
+        methods
     }
 
     /// The inherent functions, and then those of traits that the type's own crate defines.

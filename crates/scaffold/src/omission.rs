@@ -59,12 +59,6 @@ pub fn unreached(catalog: &Catalog, instance: &Instance) -> Vec<Entry> {
             .iter()
             .map(|name| Entry::left_out(name, "the trait belongs to another crate".into())),
     );
-    if let Some(target) = instance.associated("Deref", "Target") {
-        for Object { name, methods, .. } in objects(catalog, [&target]) {
-            let reason = format!("it belongs to the dereferenced `{name}`");
-            entries.extend(methods.iter().map(|method| Entry::left_out(method, reason.clone())));
-        }
-    }
     entries
 }
 

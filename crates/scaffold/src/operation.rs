@@ -8,7 +8,7 @@ use crate::guard::{self, is_guard};
 use crate::instance::{Instance, Method};
 use crate::omission;
 use crate::result::{comparable, future_output, iterator_item, shows_value};
-use crate::signature::{Function, Receiver, Type};
+use crate::signature::{Function, Key, Receiver, Type};
 
 /// Methods with these words in their names are about memory or configuration, and differ between equivalent runs.
 const TUNING: &[&str] = &[
@@ -38,6 +38,10 @@ pub struct Writer<'a> {
 /// A call of a method, in the closure of an operation.
 struct Call<'a> {
     function: &'a Function,
+    /// The name of its operation.
+    label: String,
+    /// Whether it passes a closure or a future that could fail.
+    is_fallible: bool,
     receiver: &'a str,
     expression: String,
     /// The closure's second parameter, if it has one.
@@ -55,7 +59,7 @@ impl Call<'_> {
     }
 
     fn lines(&self, kind: &str, bodies: impl IntoIterator<Item = String>) -> Entry {
-        let name = &self.function.name;
+        let name = &self.label;
         let lines = bodies
             .into_iter()
             .map(|body| format!("{}{body})", self.opening(kind, name)));
@@ -110,10 +114,13 @@ impl Writer<'_> {
         let Some(instance) = Instance::of(self.catalog, of_type) else {
             return Vec::new();
         };
-        let (methods, mut entries) = (instance.methods(self.catalog), Vec::new());
+        let (methods, mut entries) = (instance.callable_methods(self.catalog), Vec::new());
         let is_handle = matches!(role, Role::End | Role::Derived);
         if is_handle && instance.implements("Clone") {
             entries.push(Entry::line("clone", vec![".cloneable()".into()]));
+        } else if role == Role::Shared && instance.implements("Clone") {
+            let reason = "the threads share one object; `Test::pair` can give each a clone";
+            entries.push(Entry::left_out("clone", reason.into()));
         }
         let owner = Owner {
             name,
@@ -122,6 +129,8 @@ impl Writer<'_> {
             methods: &methods,
         };
         for method in &methods {
+            let consuming = guard::as_method(method, &instance).filter(|_| role == Role::Guard);
+            let method = consuming.as_ref().unwrap_or(method);
             let function = &method.function;
             if self.is_constructor(&instance, function) {
                 continue;
@@ -159,25 +168,38 @@ impl Writer<'_> {
         self.constructors.iter().any(is_same)
     }
 
-    fn call<'a>(&self, owner: &Owner<'a>, method: &'a Method) -> Result<Call<'a>, String> {
+    fn call<'a>(&self, owner: &Owner<'a>, method: &'a Method, fails: bool) -> Result<Call<'a>, String> {
         let (function, receiver) = (&method.function, owner.name);
         let mut filler = Filler::variables(self.catalog, receiver, owner.methods);
+        filler.fails = fails;
         let (name, arguments) = (&function.name, filler.fill_method(function)?);
         let expression = match &method.of_trait {
             None => format!("{receiver}.{name}({arguments})"),
             Some(key) => {
-                let export = self.exports.iter().find(|export| export.key == *key);
-                let path = export.ok_or("its trait is not exported")?.path.join("::");
+                let path = self.path(key).ok_or("its trait or type is not exported")?;
                 let separator = if arguments.is_empty() { "" } else { ", " };
                 format!("{path}::{name}({receiver}{separator}{arguments})")
             }
         };
         Ok(Call {
             function,
+            label: if fails { format!("{name}-fails") } else { name.clone() },
+            is_fallible: filler.is_fallible,
             receiver,
             expression,
             pattern: filler.pattern(),
         })
+    }
+
+    /// The public path of a trait or a type, or of an alias with the same name.
+    fn path(&self, key: &Key) -> Option<String> {
+        let mut namesakes = self.exports.iter().filter(|export| export.key.last() == key.last());
+        let is_alias = |export: &&Export| {
+            let named = Instance::of(self.catalog, &Type::Named(export.key.clone(), Vec::new()));
+            named.is_some_and(|named| named.key().as_ref() == Some(key))
+        };
+        let export = namesakes.clone().find(|export| export.key == *key);
+        Some(export.or_else(|| namesakes.find(is_alias))?.path.join("::"))
     }
 
     /// The operations for a method, or the reason why it has none.
@@ -186,16 +208,25 @@ impl Writer<'_> {
         if let Some(reason) = self.objection(owner, function) {
             return Err(reason.into());
         }
-        let call = self.call(owner, method)?;
+        let call = self.call(owner, method, false)?;
+        let mut entries = self.call_entries(owner, &call)?;
+        if call.is_fallible {
+            entries.extend(self.call_entries(owner, &self.call(owner, method, true)?)?);
+        }
+        Ok(entries)
+    }
+
+    fn call_entries(&self, owner: &Owner, call: &Call) -> Result<Vec<Entry>, String> {
+        let function = call.function;
         if let Some(output) = self.awaited(function) {
-            return Ok(vec![self.future(owner, &call, &output)?]);
+            return Ok(vec![self.future(owner, call, &output)?]);
         }
         let kind = if call.consumes() { "consume" } else { "op" };
         let plain = call.lines(kind, comparable(self.catalog, &call.expression, &function.output));
         // Rustdoc does not describe the traits of a type that its crate does not export, so only the compiler knows whether that is a future.
         if self.is_undescribed(&function.output)
             && !is_guard(&function.output)
-            && let Ok(future) = self.future(owner, &call, &Type::Other)
+            && let Ok(future) = self.future(owner, call, &Type::Other)
         {
             return Ok(vec![future.or(plain)]);
         }
@@ -203,10 +234,10 @@ impl Writer<'_> {
             return Ok(vec![plain]);
         }
         if owner.role != Role::Guard && guard::can_be_held(self.catalog, guard::acquisition(&function.output).held) {
-            return Ok(self.guard(owner, &call, plain));
+            return Ok(self.guard(call, plain));
         }
         if call.pattern.is_none() && self.is_handle(owner, function) {
-            return Ok(vec![self.handle(owner, &call)]);
+            return Ok(vec![self.handle(owner, call)]);
         }
         match plain.has_no_result() && function.output != Type::UNIT && is_accessor(function) {
             true => Err("its result cannot be compared".into()),
@@ -234,30 +265,41 @@ impl Writer<'_> {
         let direct = (bodies[0] == awaited).then(|| call.expression.clone());
         let bodies = bodies.iter().map(|body| format!("async move {{ {body} }}"));
         let kind = if call.consumes() { "consume_future" } else { "future" };
-        Ok(call.lines(kind, direct.into_iter().chain(bodies)))
+        let plain = call.lines(kind, direct.into_iter().chain(bodies));
+        let guard::Acquisition { kind, suffix, held } = guard::acquisition(output);
+        if call.consumes() || !is_guard(held) {
+            return Ok(plain);
+        }
+        let optional = if kind == "guard" {
+            format!("Some({awaited})")
+        } else {
+            awaited + suffix
+        };
+        let opening = format!(
+            "{}async move {{ {optional} }}, ",
+            call.opening("future_guard", &call.label)
+        );
+        Ok(self.guard_group(&call.label, opening, held).or(plain))
+    }
+
+    fn guard_group(&self, label: &str, opening: String, held: &Type) -> Entry {
+        let mut entries = guard::target_entries(self.catalog, held);
+        entries.extend(self.entries(guard::VARIABLE, held, Role::Guard));
+        self.group(label, opening, guard::VARIABLE, held, entries)
     }
 
     /// The operation that keeps the result of `call`. `plain` is the one that drops it at once.
-    fn guard(&self, owner: &Owner, call: &Call, plain: Entry) -> Vec<Entry> {
-        let name = &call.function.name;
+    fn guard(&self, call: &Call, plain: Entry) -> Vec<Entry> {
         let guard::Acquisition { kind, suffix, held } = guard::acquisition(&call.function.output);
         let group = |label: &str| {
-            let mut entries = guard::target_entries(self.catalog, held);
-            entries.extend(self.entries(guard::VARIABLE, held, Role::Guard));
             let opening = format!("{}{}{suffix}, ", call.opening(kind, label), call.expression);
-            self.group(label, opening, guard::VARIABLE, held, entries)
+            self.guard_group(label, opening, held)
         };
         if !is_guard(held) && shows_value(self.catalog, held) {
             // The result of acquiring a guard has no value in it, so a lookup is listed in both ways.
-            return vec![plain, group(&format!("{name}-held"))];
+            return vec![plain, group(&format!("{}-held", call.label))];
         }
-        let mut entry = group(name).or(plain);
-        if kind == "try_guard" && owner.role == Role::Shared && self.awaits_guards(owner) {
-            entry = entry.followed_by(format!(
-                ".may_fail({name:?}, \"None\") // A future locks and unlocks in one call."
-            ));
-        }
-        vec![entry]
+        vec![group(&call.label).or(plain)]
     }
 
     fn handle(&self, owner: &Owner, call: &Call) -> Entry {
@@ -292,12 +334,6 @@ impl Writer<'_> {
             && Instance::of(self.catalog, output).is_none_or(is_bare)
     }
 
-    fn awaits_guards(&self, owner: &Owner) -> bool {
-        let mut outputs = owner.methods.iter().filter_map(|method| self.awaited(&method.function));
-        outputs
-            .any(|output| is_guard(&output) || matches!(output.standard(), Some((_, [inner, ..])) if is_guard(inner)))
-    }
-
     fn objection(&self, owner: &Owner, function: &Function) -> Option<&'static str> {
         let is_iterator = || iterator_item(self.catalog, &function.output).is_some();
         let takes_items =
@@ -314,7 +350,7 @@ impl Writer<'_> {
             Receiver::Wrapped => "it takes `self` in a `Pin`, `Box` or `Arc`",
             Receiver::Exclusive | Receiver::Owned if owner.role == Role::Shared => "it needs exclusive access",
             _ if function.output == Type::Pointer => "it returns an address",
-            _ if is_contended_lookup(owner, function) => "it fails under contention, which needs `may_fail`",
+            _ if is_contended_lookup(owner, function) => "it may fail under contention, which needs `may_fail`",
             Receiver::Owned if self.awaited(function).is_some() && has_borrowing_variant(owner, function) => {
                 "its future also drops the handle, which is a second step"
             }

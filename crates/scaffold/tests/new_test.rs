@@ -183,6 +183,18 @@ fn each_constructor_and_method_is_called_or_named() {
     );
     assert_lacks(&lock, &["new_1"]);
 
+    assert_has(
+        &workspace.new_test(Some("app"), "Lazy").unwrap(),
+        &[
+            "Test::new(structures::Lazy::<Payload>::new)",
+            r#".op("try_init-fails", |lazy| lazy.try_init(|| Err(())))"#,
+            r#".future_guard("lock", |lazy| async move { Some(lazy.lock().await) }"#,
+            r#".consume("unlock_fair", |guard| structures::LazyGuard::unlock_fair(guard))"#,
+            "// Left out, as it does not take `self`: bump",
+            r#".op("clear", |lazy| lazy.clear())"#,
+        ],
+    );
+
     let channel = workspace.new_test(Some("app"), "AsyncSender").unwrap();
     assert_has(
         &channel,

@@ -1,7 +1,7 @@
 //! Turns typed closures into the operations of a [`Definition`].
 
 use crate::argument::Argument;
-use crate::definition::{Body, Definition, Holdings, Maker, Usage};
+use crate::definition::{Body, Definition, Holdings, Maker, Object, Usage};
 use crate::future::{PENDING, block_on, poll_once};
 use crate::protocol::description::Kind;
 use std::fmt::Debug;
@@ -14,6 +14,9 @@ type Access<T> = fn(&mut Holdings, usize) -> Option<T>;
 
 /// The result of an operation that has none.
 const UNIT: &str = "()";
+
+/// What is left of a future that has completed without a guard.
+struct Completed;
 
 /// A test under construction, and the kind whose operations are being listed.
 pub(super) struct Scope {
@@ -120,34 +123,73 @@ impl Scope {
     /// future can have an effect.
     #[track_caller]
     pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(
-        mut self,
+        self,
         name: &str,
         consumes: bool,
         access: Access<T>,
         start: impl Fn(T, A) -> F + Send + Sync + 'static,
     ) -> Scope {
+        self.starting(name, consumes, access, start, |scope| {
+            scope.polling::<F>(true, |output| (text(output), None))
+        })
+    }
+
+    /// The same for a future that may give a guard. The guard takes the future's place, so `NAME.await` releases nothing.
+    #[track_caller]
+    pub fn future_guard<T: 'static, A: Argument, G: 'static, F: Future<Output = Option<G>> + 'static>(
+        self,
+        name: &str,
+        access: Access<T>,
+        start: impl Fn(T, A) -> F + Send + Sync + 'static,
+        list: impl FnOnce(Scope) -> Scope,
+    ) -> Scope {
+        self.starting(name, false, access, start, |scope| {
+            list(scope.polling::<F>(false, |output| match output {
+                Some(guard) => ("Some".into(), Some(Box::new(guard))),
+                None => ("None".into(), None),
+            }))
+        })
+    }
+
+    #[track_caller]
+    fn starting<T: 'static, A: Argument, F: Future + 'static>(
+        mut self,
+        name: &str,
+        consumes: bool,
+        access: Access<T>,
+        start: impl Fn(T, A) -> F + Send + Sync + 'static,
+        list: impl FnOnce(Scope) -> Scope,
+    ) -> Scope {
         let (kind, started) = (self.kind, self.definition.add_kind(Kind::Guard, None));
         let body: Body = Box::new(move |holdings, numbers| {
             let future = start(access(holdings, kind)?, A::from_numbers(numbers));
-            holdings.own[started] = Some(Box::new(Some(Box::pin(future))));
+            holdings.own[started] = Some(Box::new(Box::pin(future)));
             Some(UNIT.into())
         });
         self.add::<A>(&format!("{name}.start"), consumes, Some(started), body);
         let name = format!("{}{name}", self.prefix);
-        self.within(started, &name, Scope::started::<F>)
+        self.within(started, &name, list)
     }
 
-    fn started<F: Future<Output: Debug> + 'static>(mut self) -> Scope {
-        /// None once it has completed.
-        type Started<F> = Option<Pin<Box<F>>>;
+    /// Adds `poll` and `await`. `finish` turns the output into the call's result, and the object that the thread keeps.
+    fn polling<F: Future + 'static>(
+        mut self,
+        releases: bool,
+        finish: fn(F::Output) -> (String, Option<Object>),
+    ) -> Scope {
         let kind = self.kind;
+        let complete = move |holdings: &mut Holdings, output| {
+            // The future is dropped before its output.
+            holdings.own[kind] = None;
+            let (result, kept) = finish(output);
+            holdings.own[kind] = kept.or_else(|| Some(Box::new(Completed)));
+            result
+        };
         let poll: Body = Box::new(move |holdings, _| {
-            let future = holdings.exclusive::<Started<F>>(kind)?;
-            let Poll::Ready(output) = poll_once(future.as_mut()?.as_mut()) else {
-                return Some(PENDING.into());
-            };
-            *future = None;
-            Some(text(output))
+            Some(match poll_once(holdings.exclusive::<Pin<Box<F>>>(kind)?.as_mut()) {
+                Poll::Ready(output) => complete(holdings, output),
+                Poll::Pending => PENDING.into(),
+            })
         });
         self.add::<()>("poll", false, None, poll);
         // A future may be pending without a reason, if it wakes its task later.
@@ -156,9 +198,11 @@ impl Scope {
             .last_mut()
             .into_iter()
             .for_each(|poll| poll.failures.push(PENDING.into()));
-        let wait: Body =
-            Box::new(move |holdings, _| Some(text(block_on(holdings.take::<Started<F>>(kind)??.as_mut()))));
-        self.add::<()>("await", true, None, wait);
+        let wait: Body = Box::new(move |holdings, _| {
+            let output = block_on(holdings.exclusive::<Pin<Box<F>>>(kind)?.as_mut());
+            Some(complete(holdings, output))
+        });
+        self.add::<()>("await", releases, None, wait);
         self
     }
 }
@@ -209,6 +253,30 @@ macro_rules! operations {
             start: impl Fn($receiver, A) -> F + Send + Sync + 'static,
         ) -> Self {
             Self(self.0.future(name, false, $access, start), PhantomData)
+        }
+
+        /// An operation whose future may give a guard, as that of an asynchronous lock does. Its result is `Some` or `None`, and the
+        /// thread keeps the guard for the operations that `list` gives.
+        #[track_caller]
+        pub fn future_guard<G: 'static, F: Future<Output = Option<G>> + 'static>(
+            self,
+            name: &str,
+            start: impl Fn($receiver) -> F + Send + Sync + 'static,
+            list: impl FnOnce(Guard<G>) -> Guard<G>,
+        ) -> Self {
+            self.future_guard_with(name, move |receiver, ()| start(receiver), list)
+        }
+
+        /// The same with an [`Argument`].
+        #[track_caller]
+        pub fn future_guard_with<A: Argument, G: 'static, F: Future<Output = Option<G>> + 'static>(
+            self,
+            name: &str,
+            start: impl Fn($receiver, A) -> F + Send + Sync + 'static,
+            list: impl FnOnce(Guard<G>) -> Guard<G>,
+        ) -> Self {
+            let list = |scope| list(Guard(scope, PhantomData)).0;
+            Self(self.0.future_guard(name, $access, start, list), PhantomData)
         }
 
         /// An operation that returns a guard, which the thread keeps for the operations that `list` gives.

@@ -2,7 +2,7 @@
 //!
 //! Scenarios grow and shrink by *steps*: a call, with the calls on its guard if it makes one.
 
-use super::description::{Description, Domain, Kind};
+use super::description::{Description, Domain, Kind, Operation};
 use super::guards;
 use super::scenario::{Call, Scenario};
 
@@ -59,7 +59,7 @@ impl<'a> Generator<'a> {
     pub fn grown(&mut self, scenario: &Scenario, part: usize) -> Option<Scenario> {
         (0..ATTEMPTS).find_map(|_| {
             let test = self.test;
-            let operation = self.choose(|receiver, _| test.kinds[receiver] != Kind::Guard)?;
+            let operation = self.choose(|own| !test.is_guard(own.receiver))?;
             let (step, at) = (self.step(operation), self.below(scenario.parts[part].len() + 1));
             let mut grown = scenario.clone();
             let is_inside = guards::of(&scenario.parts[part][..at], test).is_none();
@@ -77,13 +77,17 @@ impl<'a> Generator<'a> {
         let mut guard = test.operations[operation]
             .produces
             .filter(|kind| test.kinds[*kind] == Kind::Guard);
+        let polls = self.polls_for_guard(operation);
+        calls.extend(polls.iter().map(|poll| self.call(*poll)));
+        let is_poll = |own: &Operation| own.name.ends_with(".poll") || own.name.ends_with(".await");
         while let Some(kind) = guard {
             // A guard that is released at once shows little.
-            let may_release = calls.len() > 1 || self.below(2) == 0;
-            let must_release = calls.len() > GUARD_CALLS || calls.len() > 1 && self.below(2) == 0;
-            let wanted = self
-                .choose(|receiver, consumes| receiver == kind && if consumes { may_release } else { !must_release });
-            let Some(next) = wanted.or_else(|| self.choose(|receiver, consumes| receiver == kind && consumes)) else {
+            let made = calls.len() - polls.len() - 1;
+            let may_release = made > 0 || self.below(2) == 0;
+            let must_release = made >= GUARD_CALLS || made > 0 && self.below(2) == 0;
+            let fits = |own: &Operation| own.receiver == kind && (polls.is_empty() || !is_poll(own));
+            let wanted = self.choose(|own| fits(own) && if own.consumes { may_release } else { !must_release });
+            let Some(next) = wanted.or_else(|| self.choose(|own| fits(own) && own.consumes)) else {
                 break;
             };
             calls.push(self.call(next));
@@ -92,10 +96,30 @@ impl<'a> Generator<'a> {
         calls
     }
 
-    /// An operation whose receiver and `consumes` fit.
-    fn choose(&mut self, fits: impl Fn(usize, bool) -> bool) -> Option<usize> {
+    /// The operations that follow this one, if it starts a future that gives a guard. Most of them wait for that guard.
+    fn polls_for_guard(&mut self, operation: usize) -> Vec<usize> {
+        let test = self.test;
+        let named = |suffix| {
+            test.find(&format!(
+                "{}.{suffix}",
+                test.operations[operation].name.strip_suffix(".start")?
+            ))
+        };
+        match named("poll").zip(named("await")) {
+            Some((poll, wait)) if !test.operations[wait].consumes => match self.below(6) {
+                0 => vec![poll],
+                1 => vec![poll, poll],
+                2 => vec![poll, wait],
+                _ => vec![wait],
+            },
+            _ => Vec::new(),
+        }
+    }
+
+    /// A random operation that fits.
+    fn choose(&mut self, fits: impl Fn(&Operation) -> bool) -> Option<usize> {
         let all = self.test.operations.iter().enumerate();
-        let fitting = Vec::from_iter(all.filter(|(_, operation)| fits(operation.receiver, operation.consumes)));
+        let fitting = Vec::from_iter(all.filter(|(_, operation)| fits(operation)));
         let mut left = self.below(fitting.iter().map(|(number, _)| self.weights[*number]).sum());
         fitting.into_iter().map(|(number, _)| number).find(|number| {
             let is_chosen = left < self.weights[*number];

@@ -62,7 +62,10 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
     let named = ["test", "./structures", "--filter", "Uncompared", "--budget", "10m"];
     let (status, report) = place.run(&[&named[..], &["--require-exhaustive"]].concat());
     assert!(status == 3 && report.contains("depend on thread numbers"), "{report}");
-    assert!(!report.contains("1 exhaustive") && !report.contains("1 of them"), "{report}");
+    assert!(
+        !report.contains("1 exhaustive") && !report.contains("1 of them"),
+        "{report}"
+    );
 
     for (name, parts) in FAULTS {
         let (status, report) = test(name, "normal");

@@ -189,7 +189,7 @@ impl<'a> Candidates<'a> {
             for &b in &steps[at..] {
                 match [a, b].map(|own| self.behaviours.has_effect(own)) {
                     [true, true] => pairs.extend((0..constructors).map(|constructor| (constructor, [a, b]))),
-                    [false, false] => {}
+                    [false, false] if a != b => {}
                     _ => pairs.push((self.generator.below(constructors), [a, b])),
                 }
             }

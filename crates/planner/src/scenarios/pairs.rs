@@ -137,14 +137,16 @@ pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> 
     }));
     let mut add = |weight: u32, mut parts: Vec<u64>, kind: u8, calls: &[&Concurrent]| {
         parts.sort_unstable();
-        // Calls with different keys rarely meet, and calls that only observe never do.
+        // Calls with different keys rarely meet, and a call that seems only to observe may still change hidden state.
         let mut keys = calls.iter().filter_map(|call| call.key);
         let collides = keys.next().is_none_or(|first| keys.all(|key| key == first));
         let observers = calls.iter().filter(|call| !call.has_effect).count();
-        pairs.extend((observers < calls.len()).then(|| Pair {
-            key: hash((weight, parts, kind, collides)),
-            weight: weight * OBSERVER.pow(2 - observers.min(2) as u32) / if collides { 1 } else { 2 },
-        }));
+        pairs.extend(
+            (observers < calls.len() || kind == 0 && weight == OPERATIONS && collides).then(|| Pair {
+                key: hash((weight, parts, kind, collides)),
+                weight: weight * OBSERVER.pow(2 - observers.min(2) as u32) / if collides { 1 } else { 2 },
+            }),
+        );
     };
     for (at, a) in calls.iter().enumerate() {
         for (other, b) in calls.iter().enumerate().filter(|(_, b)| b.thread != a.thread) {

@@ -129,7 +129,10 @@ impl<'a> Writer<'a> {
 
     fn on_held(&mut self, step: &Step<'a>, held: &Held) -> Result<(), Error> {
         let (round, index, variable) = (self.body.round.clone(), step.index, &held.variable);
-        let is_optional = held.origin.operation.action == Action::TryGuard && !held.is_missing;
+        let is_awaited = held.origin.operation.action == Action::StartGuard;
+        let may_be_none =
+            held.origin.operation.action == Action::TryGuard || is_awaited && step.operation.action == Action::Call;
+        let (is_optional, field) = (may_be_none && !held.is_missing, if is_awaited { ".guard" } else { "" });
         let borrow = match (step.operation.consumes, is_optional) {
             (true, _) => "",
             (false, true) => "&mut *",
@@ -137,6 +140,8 @@ impl<'a> Writer<'a> {
         };
         let call = match step.operation.action {
             _ if held.is_missing => self.skip(step),
+            Action::Poll if is_awaited => format!("{round}.poll_guard({index}, &mut {variable})"),
+            Action::Await if is_awaited => format!("{round}.wait_for_guard({index}, &mut {variable})"),
             Action::Poll => format!("{round}.poll({index}, &mut {variable})"),
             Action::Await => format!("{round}.wait({index}, {variable})"),
             Action::Drop => format!("{round}.call({index}, || drop({variable}))"),
@@ -148,8 +153,8 @@ impl<'a> Writer<'a> {
         let skip = if is_optional { self.skip(step) } else { String::new() };
         self.emit(match (is_optional, step.operation.consumes) {
             (false, _) => format!("{call};"),
-            (true, true) => format!("match {{ {variable} }} {{ Some({variable}) => {call}, None => {skip} }}"),
-            (true, false) => format!("match &mut {variable} {{ Some({variable}) => {call}, None => {skip} }}"),
+            (true, true) => format!("match {{ {variable} }}{field} {{ Some({variable}) => {call}, None => {skip} }}"),
+            (true, false) => format!("match &mut {variable}{field} {{ Some({variable}) => {call}, None => {skip} }}"),
         });
         Ok(())
     }
@@ -188,15 +193,17 @@ impl<'a> Writer<'a> {
                     Action::Guard => format!("let mut {variable} = {round}.keep({index}, {code})"),
                     Action::TryGuard => format!("let mut {variable} = {round}.try_keep({index}, {code})"),
                     Action::Start => format!("let mut {variable} = {round}.start({index}, {code})"),
+                    Action::StartGuard => format!("let mut {variable} = {round}.start_guard({index}, {code})"),
                     _ => format!("{round}.call({index}, {code})"),
                 }
             }
         };
         self.emit(format!("{statement};"));
         self.body.keeps |= operation.produces.is_some();
-        self.body.has_futures |= operation.action == Action::Start;
+        self.body.has_futures |= operation.action.starts();
+        self.body.awaits_guards |= operation.action == Action::StartGuard;
         handles[operation.receiver].take_if(|_| operation.consumes);
-        let is_held = matches!(operation.action, Action::Guard | Action::TryGuard | Action::Start);
+        let is_held = matches!(operation.action, Action::Guard | Action::TryGuard) || operation.action.starts();
         Ok(is_held.then_some(Held {
             variable,
             origin: step,
@@ -230,7 +237,7 @@ impl<'a> Writer<'a> {
             "&mut "
         };
         let mut call = self.apply(step, Some(borrow), &receiver)?.expression();
-        if step.operation.action == Action::Start {
+        if step.operation.action.starts() {
             call = format!("{round}.block_on(Box::pin({call}))");
         }
         self.restart = format!(

@@ -30,6 +30,8 @@ use std::time::{Duration, Instant};
 const PATIENCE: u64 = 12;
 const SHRINKING_PATIENCE: u64 = 40;
 const LONG_PATIENCE: u64 = 256;
+/// A lead that has waited is followed after this many scenarios, which cost about twice as much.
+const SCENARIOS_PER_LEAD: u32 = 24;
 /// Shrinking and the hunt of a lead may each take 1/N of the budget, or the least time for a proof.
 const LEAD_DIVISOR: u32 = 6;
 const PROOF_TIME: Duration = Duration::from_secs(10);
@@ -107,7 +109,7 @@ impl<'a> Driver<'a> {
         if let Some(deadline) = self.stage.deadline() {
             self.stage.set_deadline(deadline.checked_add(GRACE));
         }
-        while let Some(lead) = self.leads.next_deferred() {
+        while let Some(lead) = self.leads.next_deferred(true) {
             if self.must_stop() {
                 self.leave(Remaining::UnprovenScenarios { count: 1 });
             } else {
@@ -232,7 +234,15 @@ impl<'a> Driver<'a> {
     /// Returns whether the planner has finished.
     fn generate(&mut self, progress: &Progress) -> Result<bool, HuntError> {
         let mut planner = ScenarioPlanner::new(&self.test.description, self.options.effort, self.options.seed);
+        let mut next_turn = 0;
         while !self.must_stop() {
+            if self.counts.tried >= next_turn
+                && let Some(lead) = self.leads.next_deferred(false)
+            {
+                self.follow(lead, GRACE)?;
+                next_turn = self.counts.tried + SCENARIOS_PER_LEAD;
+                continue;
+            }
             progress.phase(&format!("scenario {}", self.counts.tried + 1), self.stage.runs());
             match planner.next_item() {
                 None => return Ok(true),

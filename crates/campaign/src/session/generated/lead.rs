@@ -28,7 +28,7 @@ pub(super) enum Sign {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Urgency {
     Now,
-    /// When the search is over.
+    /// In its turn, or when the search is over.
     Later,
     /// Never, because it is taken for a finding that it resembles.
     Assumed,
@@ -60,10 +60,10 @@ impl Lead {
         let has = |operation| count(scenario, operation) >= count(&self.scenario, operation);
         let mut own = self.scenario.threads().iter().flatten();
         let is_wrong_result = matches!(self.sign, Sign::Violation(Violation::NotLinearizable, _));
-        let is_like = match sign {
-            Sign::Violation(..) => self.sign.stands_for(sign),
-            Sign::NotAtomic(_) => is_wrong_result,
-            _ => discriminant(&self.sign) == discriminant(sign),
+        let is_like = if sign.is_minor() {
+            is_wrong_result
+        } else {
+            self.sign.is_of_kind(sign)
         };
         is_like && own.all(|call| has(call.operation))
     }
@@ -108,6 +108,13 @@ impl Sign {
             .iter()
             .filter_map(|used| Some(Sign::FreedUse(*used.stack.first()?)))
             .collect()
+    }
+
+    pub fn is_of_kind(&self, other: &Sign) -> bool {
+        match (self, other) {
+            (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,
+            _ => discriminant(self) == discriminant(other),
+        }
     }
 
     pub fn is_same(&self, other: &Sign) -> bool {

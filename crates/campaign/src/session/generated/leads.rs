@@ -1,7 +1,7 @@
 //! Decides which leads of a generated test are followed at once, which later, and which not at all.
 //!
-//! One bug shows in many scenarios, and following each would use up the search. A sign that resembles a finding therefore waits until
-//! the search is over. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
+//! One bug shows in many scenarios, and following each would use up the search. A sign of the same kind as a finding therefore
+//! waits for its turn. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
 
 use super::lead::{Lead, Sign, Urgency};
 use deadheat_api::protocol::scenario::Scenario;
@@ -27,9 +27,13 @@ impl Leads {
         match sign {
             _ if self.is_dismissed(sign) => Urgency::Known,
             Sign::Violation(..) | Sign::NotAtomic(_) if has_resemblance => Urgency::Assumed,
-            _ if has_resemblance || sign.is_minor() => Urgency::Later,
+            _ if self.proven_like(sign) > 0 || sign.is_minor() => Urgency::Later,
             _ => Urgency::Now,
         }
+    }
+
+    fn proven_like(&self, sign: &Sign) -> usize {
+        self.proven.iter().filter(|lead| lead.sign.is_of_kind(sign)).count()
     }
 
     pub fn dismiss(&mut self, signs: impl IntoIterator<Item = Sign>) {
@@ -49,12 +53,15 @@ impl Leads {
         }
     }
 
-    /// Takes the next lead that has waited and is still wanted. Results that are only not atomic come last.
-    pub fn next_deferred(&mut self) -> Option<Lead> {
+    /// Takes the next lead that has waited and is still wanted, of the kind with the fewest findings. Results that are only not atomic
+    /// wait until the search `is_over`, and come last.
+    pub fn next_deferred(&mut self, is_over: bool) -> Option<Lead> {
         let mut deferred = std::mem::take(&mut self.deferred);
         deferred.retain(|lead| self.urgency(&lead.sign, &lead.scenario) <= Urgency::Later);
-        deferred.sort_by_key(|lead| lead.sign.is_minor());
-        let next = (!deferred.is_empty()).then(|| deferred.remove(0));
+        let is_familiar = |lead: &Lead| self.proven.iter().any(|own| own.resembles(&lead.sign, &lead.scenario));
+        deferred.sort_by_key(|lead| (lead.sign.is_minor(), is_familiar(lead), self.proven_like(&lead.sign)));
+        let is_due = |lead: &Lead| is_over || !lead.sign.is_minor() && !is_familiar(lead);
+        let next = deferred.first().is_some_and(is_due).then(|| deferred.remove(0));
         self.deferred = deferred;
         next
     }
