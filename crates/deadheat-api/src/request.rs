@@ -70,7 +70,7 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
                 continue;
             }
             Some(ORDER) => vec![order.clone()],
-            Some(PROBE) => vec![orders::first(&scenario), orders::last(&scenario)],
+            Some(PROBE) => orders::of_probe(&scenario, &definition.description),
             _ => [orders::all(&scenario), vec![orders::first(&scenario)]].concat(),
         };
         let mut has_left_threads = false;

@@ -1,7 +1,7 @@
 //! Which scenarios of a generated test are searched (after Choudhary, Lu and Pradel, ICSE 2017).
 //!
 //! The sizes take turns by their shares of the effort, so that a budget cuts all alike.
-//! Candidates are pairs of operations, random scenarios and grown ones. They first get a *probe*: two serial runs, which cost
+//! Candidates are pairs of operations, random scenarios and grown ones. They first get a *probe*: two to four serial runs, which cost
 //! a small part of a search and show the path that each call takes. Only candidates that would run new pairs of paths concurrently
 //! are searched. A scenario whose search shows new edges is grown into candidates of the next size. Operations that only observe the
 //! structure are chosen less often, and run only beside each other when nothing else is new.
@@ -12,7 +12,7 @@ mod pairs;
 mod search;
 
 pub use pairs::{Paths, Probe};
-pub use search::{Known, ScenarioRun, ScenarioSearch, Searched};
+pub use search::{Known, Patience, ScenarioRun, ScenarioSearch, Searched};
 
 use crate::effort::Effort;
 use candidates::Candidates;
@@ -37,7 +37,7 @@ const AGAIN_DIVISOR: Cost = 8;
 /// A piece of work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScenarioItem {
-    /// The first and the last serial run of each of these.
+    /// A few serial runs of each of these.
     Probe(Vec<Scenario>),
     /// A search of each of these.
     Search(Vec<Scenario>),

@@ -49,7 +49,7 @@ impl Frame {
     }
 
     /// Whether it is in the crate or header that executes the scenarios of generated tests.
-    pub(crate) fn drives_scenario(&self) -> bool {
+    pub fn drives_scenario(&self) -> bool {
         Known::ScenarioDriver.is_in(&self.path().to_string_lossy())
     }
 

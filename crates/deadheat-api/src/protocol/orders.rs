@@ -1,5 +1,6 @@
 //! The orders of serial runs. An order lists the part of each call, as the calls are begun.
 
+use super::description::Description;
 use super::history::History;
 use super::scenario::Scenario;
 
@@ -16,6 +17,33 @@ pub fn last(scenario: &Scenario) -> Order {
     let mut order = first(scenario);
     order[scenario.start_of(1)..scenario.start_of(scenario.suffix())].reverse();
     order
+}
+
+/// The orders of a probe: the first, those in which threads keep their last guard or future while the others run, and the last.
+pub fn of_probe(scenario: &Scenario, test: &Description) -> Vec<Order> {
+    let holds = |part: &usize| {
+        let last = scenario.parts[*part]
+            .last()
+            .map(|call| &test.operations[call.operation]);
+        last.is_some_and(|own| test.is_guard(own.receiver) && !own.name.ends_with(".await"))
+    };
+    let (holders, mut others): (Vec<usize>, Vec<usize>) = (1..scenario.suffix()).partition(holds);
+    let calls = |part: usize, kept_back: usize| vec![part; scenario.parts[part].len() - kept_back];
+    let mut orders = vec![first(scenario)];
+    for _ in 0..if holders.is_empty() {
+        0
+    } else {
+        others.len().clamp(1, 2)
+    } {
+        let mut order = calls(0, 0);
+        order.extend(holders.iter().flat_map(|part| calls(*part, 1)));
+        order.extend(others.iter().flat_map(|part| calls(*part, 0)));
+        orders.push([order, holders.clone(), calls(scenario.suffix(), 0)].concat());
+        others.reverse();
+    }
+    orders.dedup();
+    orders.push(last(scenario));
+    orders
 }
 
 /// Every order, ascending.

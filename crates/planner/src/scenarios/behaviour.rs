@@ -66,7 +66,7 @@ impl Behaviours {
                 }
             }
         }
-        let ([(first, _), (last, _)], [_, _]) = (&probe.runs[..], scenario.threads()) else {
+        let ([(first, _), .., (last, _)], [_, _]) = (&probe.runs[..], scenario.threads()) else {
             return;
         };
         for (part, other) in [(1, 2), (2, 1)]

@@ -32,7 +32,7 @@ pub type Paths = Vec<u64>;
 pub struct Probe {
     /// The candidate.
     pub scenario: Scenario,
-    /// One with its threads in order, and one with them in reverse.
+    /// The first has its threads in order, and the last has them in reverse. In those between, threads keep their guards.
     pub runs: Vec<(History, Paths)>,
 }
 

@@ -49,6 +49,15 @@ impl Known {
     }
 }
 
+/// When a search ends that is not exhaustive.
+#[derive(Clone, Copy, Debug)]
+pub enum Patience {
+    /// After this many runs without news.
+    Quiet(u64),
+    /// After this many runs.
+    Fixed(u64),
+}
+
 /// One run with detection.
 #[derive(Clone, Debug)]
 pub enum ScenarioRun {
@@ -67,6 +76,7 @@ pub struct ScenarioSearch<'a> {
     policies: Policies,
     /// The runs without news after which it ends.
     patience: u64,
+    max_runs: u64,
     runs: u64,
     last_news: u64,
     random_runs: u32,
@@ -80,8 +90,12 @@ impl<'a> ScenarioSearch<'a> {
         known: &'a Known,
         bounds: Bounds,
         policies: Policies,
-        patience: u64,
+        patience: Patience,
     ) -> ScenarioSearch<'a> {
+        let (patience, max_runs) = match patience {
+            Patience::Quiet(runs) => (runs, u64::MAX),
+            Patience::Fixed(runs) => (runs, runs),
+        };
         let explorer = Explorer::after(&known.lessons, bounds, policies.seed());
         ScenarioSearch {
             scenario,
@@ -89,6 +103,7 @@ impl<'a> ScenarioSearch<'a> {
             explorer,
             policies,
             patience,
+            max_runs,
             runs: 0,
             last_news: 0,
             random_runs: 0,
@@ -103,7 +118,7 @@ impl<'a> ScenarioSearch<'a> {
         let will_finish = !progress.is_finished && progress.estimate <= finishing && progress.runs < finishing;
         let has_patience = self.runs - self.last_news < self.patience && self.runs / MAX_FACTOR < self.patience;
         let has_all = progress.is_finished && progress.diverged == 0 && progress.obstacle.is_none();
-        if has_all || !will_finish && !has_patience {
+        if has_all || self.runs >= self.max_runs || !will_finish && !has_patience {
             return None;
         }
         let scripted = match self.runs % 4 {

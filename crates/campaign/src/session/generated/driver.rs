@@ -17,7 +17,7 @@ use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_confirm::{GeneratedTest, RunError, Stage};
 use deadheat_model::{MisuseKind, Verdict};
 use deadheat_planner::Effort;
-use deadheat_planner::scenarios::{Known, ScenarioItem, ScenarioPlanner};
+use deadheat_planner::scenarios::{Known, Patience, ScenarioItem, ScenarioPlanner};
 use deadheat_report::notice::{GeneratedNotice, Notice};
 use deadheat_report::scenario::Scenarios;
 use deadheat_report::{Finding, Remaining, Stop};
@@ -25,11 +25,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named or
-/// is searched again.
-const PATIENCE: u64 = 12;
-const SHRINKING_PATIENCE: u64 = 40;
-const LONG_PATIENCE: u64 = 256;
+/// The patience with a generated scenario, and with one that was named or is searched again.
+const PATIENCE: Patience = Patience::Quiet(12);
+const LONG_PATIENCE: Patience = Patience::Quiet(256);
+/// While a lead is shrunk, each smaller scenario gets this many runs more than the lead has taken.
+const SHRINKING_RUNS: u64 = 48;
 /// A lead that has waited is followed after this many scenarios, which cost about twice as much.
 const SCENARIOS_PER_LEAD: u32 = 24;
 /// Shrinking and the hunt of a lead may each take 1/N of the budget, or the least time for a proof.
@@ -137,7 +137,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Searches each scenario for a new sign, or for one that stands for `like`. The results end with the first lead.
-    fn search(&self, scenarios: &[Scenario], patience: u64, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
+    fn search(&self, scenarios: &[Scenario], patience: Patience, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
         let (searcher, leads) = (self.searcher(), &self.leads);
         let is_named = !self.test.description.scenarios.is_empty();
         let urgency = |sign: &Sign, scenario: &Scenario| match like {
@@ -269,7 +269,7 @@ impl<'a> Driver<'a> {
     fn search_batch(
         &mut self,
         mut left: &[Scenario],
-        patience: u64,
+        patience: Patience,
         planner: &mut ScenarioPlanner<'_>,
     ) -> Result<(), HuntError> {
         while !left.is_empty() && !self.must_stop() {
@@ -294,7 +294,7 @@ impl<'a> Driver<'a> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
         let ends = deadline.map(|end| [end.checked_add(grace), Instant::now().checked_add(self.lead_time())]);
         self.stage.set_deadline(ends.into_iter().flatten().flatten().min());
-        let mut tried = BTreeSet::new();
+        let (mut tried, patience) = (BTreeSet::new(), Patience::Fixed(lead.runs + SHRINKING_RUNS));
         loop {
             let candidates = smaller(&lead.scenario, &self.test.description).into_iter();
             let candidates = candidates.map(|scenario| scenario.normalised(&self.test.description));
@@ -302,7 +302,7 @@ impl<'a> Driver<'a> {
             let mut candidates =
                 Vec::from_iter(candidates.filter(|scenario| scenario.threads().len() > 1 && !tried.contains(scenario)));
             candidates.dedup();
-            let searches = self.search(&candidates, SHRINKING_PATIENCE, Some(&lead.sign))?;
+            let searches = self.search(&candidates, patience, Some(&lead.sign))?;
             tried.extend(candidates.into_iter().take(searches.len()));
             let Some(less) = searches.into_iter().last().and_then(|search| search.lead) else {
                 break;

@@ -43,6 +43,8 @@ pub(super) struct Lead {
     /// It repeats the run. None for a failure of the default schedule, which a whole hunt explains by a run that passes.
     pub plan: Option<Plan>,
     pub sign: Sign,
+    /// The runs of its scenario before this one.
+    pub runs: u64,
     /// The races of that run, all of which a hunt tries to prove.
     pub races: Vec<Sign>,
 }

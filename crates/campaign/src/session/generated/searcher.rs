@@ -12,7 +12,7 @@ use deadheat_api::protocol::{PROBE, RUN};
 use deadheat_confirm::{Executor, GeneratedTest, Outcome, RunError, Stage};
 use deadheat_dpor::Bounds;
 use deadheat_planner::policies::Policies;
-use deadheat_planner::scenarios::{Known, Probe, ScenarioRun, ScenarioSearch, Searched};
+use deadheat_planner::scenarios::{Known, Patience, Probe, ScenarioRun, ScenarioSearch, Searched};
 use deadheat_planner::{Cost, Schedule};
 use deadheat_report::words;
 use deadheat_wire::extension::Ending;
@@ -52,11 +52,11 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Takes in the signs of a run that `plan` repeats. `is_default` says whether it has the default schedule.
+    /// Takes in the signs of a run that `plan` repeats. `runs` came before it, and the first has the default schedule.
     fn note(
         &mut self,
         scenario: &Scenario,
-        (plan, is_default): (&Plan, bool),
+        (plan, runs): (&Plan, u64),
         signs: &[Sign],
         urgency: &dyn Fn(&Sign) -> Urgency,
     ) {
@@ -64,8 +64,9 @@ impl Search {
         for sign in signs {
             let lead = || Lead {
                 scenario: scenario.clone(),
-                plan: (!is_default || matches!(sign, Sign::Race(_))).then(|| plan.clone()),
+                plan: (runs > 0 || matches!(sign, Sign::Race(_))).then(|| plan.clone()),
                 sign: sign.clone(),
+                runs,
                 races: Vec::from_iter(signs.iter().filter(|sign| matches!(sign, Sign::Race(_))).cloned()),
             };
             match urgency(sign) {
@@ -171,7 +172,7 @@ impl Searcher<'_> {
     pub fn search(
         &self,
         scenario: &Scenario,
-        patience: u64,
+        patience: Patience,
         urgency: &dyn Fn(&Sign) -> Urgency,
     ) -> Result<Search, RunError> {
         let (stage, options, mut result) = (self.stage, self.options, Search::default());
@@ -195,7 +196,7 @@ impl Searcher<'_> {
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
-            let plan = (&detection.plan, search.runs() == 0);
+            let plan = (&detection.plan, search.runs());
             let shown = signs.unwrap_or_else(|| Sign::of(stage, &detection));
             result.note(scenario, plan, &shown, urgency);
             result.inconclusive += u32::from(detection.was_stopped() && !stage.stopped());
@@ -213,7 +214,7 @@ impl Searcher<'_> {
             {
                 let plan = Executor::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
                 let uses = Sign::of_listing(&stage.executor().run(&plan)?);
-                result.note(scenario, (&plan, search.runs() == 1), &uses, urgency);
+                result.note(scenario, (&plan, search.runs() - 1), &uses, urgency);
                 search.charge(cost);
             }
             let goes_on = result.lead.is_none() && !detection.was_stopped() && !stage.stopped();
