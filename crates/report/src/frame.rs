@@ -73,7 +73,7 @@ impl Frame {
     }
 
     /// The file's name without directories.
-    pub(crate) fn file_name(&self) -> &str {
+    pub fn file_name(&self) -> &str {
         self.file.rsplit('/').next().unwrap_or_default()
     }
 
