@@ -38,14 +38,22 @@ inline void serve(const std::shared_ptr<const Definition>& test, unsigned last_l
             if (word == "hasty") list = &hasty;
             if (std::from_chars(word.data(), word.data() + word.size(), number).ec == std::errc()) list->push_back(number);
         }
-        for (const auto& order : words[0] == "order" ? std::vector<Order>{named} : scenario.orders(words[0] == "probe")) {
+        const bool is_probe = words[0] == "probe";
+        std::vector<Order> orders{named};
+        if (words[0] != "order") orders = is_probe ? scenario.probe_orders(*test) : scenario.orders();
+        bool has_left_threads = false;
+        for (const auto& order : orders) {
             const auto run = serial();
             if (words.back() == "alive") run->keep_threads();
             run->hasten(hasty);
             begin();
             if (words.back() == "twice") run->make_twice(order, virtual_patience, serial(), begin);
             else run->make(order, is_patient ? 100 * virtual_patience : virtual_patience);
+            has_left_threads |= !run->has_ended();
         }
+        // A thread that is left behind may spin, which would slow down all later runs. The other scenarios get a new
+        // process.
+        if (is_probe && has_left_threads) return;
     }
 }
 

@@ -111,16 +111,41 @@ struct Scenario {
         return makers;
     }
 
-    /// Every serial order, and the first one again. A probe has only the first and the last.
-    std::vector<Order> orders(bool is_probe = false) const {
-        Order order;
-        for (const auto& call : calls) order.push_back(call.part);
+    /// Every serial order, and the first one again.
+    std::vector<Order> orders() const {
+        Order order = first_order();
         std::vector<Order> all{order};
-        const auto first = order.data() + starts[1], last = order.data() + starts[suffix()];
-        if (is_probe) std::reverse(first, last);
-        while (!is_probe && std::next_permutation(first, last)) all.push_back(order);
+        while (std::next_permutation(order.data() + starts[1], order.data() + starts[suffix()])) all.push_back(order);
         all.push_back(order);
         return all;
+    }
+
+    /// The first order, those in which threads keep their last guard while the others run, and the last.
+    std::vector<Order> probe_orders(const Definition& test) const {
+        Order holders, others, order = first_order();
+        std::vector<Order> all{order};
+        for (std::size_t part = 1; part < suffix(); ++part) {
+            const bool holds = size_of(part) > 0 && test.is_guard(calls[starts[part + 1] - 1].operation->receiver);
+            (holds ? holders : others).push_back(part);
+        }
+        for (int round = 0; !holders.empty() && round < (others.size() > 1 ? 2 : 1); ++round) {
+            auto next = order.data() + starts[1];
+            for (const auto part : holders) next = std::fill_n(next, size_of(part) - 1, part);
+            for (const auto part : others) next = std::fill_n(next, size_of(part), part);
+            std::copy(holders.begin(), holders.end(), next);
+            all.push_back(order);
+            std::reverse(others.begin(), others.end());
+        }
+        order = first_order();
+        std::reverse(order.data() + starts[1], order.data() + starts[suffix()]);
+        all.push_back(order);
+        return all;
+    }
+
+    Order first_order() const {
+        Order order;
+        for (const auto& call : calls) order.push_back(call.part);
+        return order;
     }
 
     /// The number of its constructor.

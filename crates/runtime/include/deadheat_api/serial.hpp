@@ -89,10 +89,13 @@ public:
     /// A call counts as blocked after `patience`.
     History make(const Order& order, Milliseconds patience) {
         start();
-        const bool is_over = make_calls(order, patience);
-        finish(is_over);
+        has_ended_ = make_calls(order, patience);
+        finish(has_ended_);
         return log_.close();
     }
+
+    /// Whether `make` has left no thread behind.
+    bool has_ended() const { return has_ended_; }
 
     /// Makes this run, and then `again` on the same main thread. `begin` is called between them.
     template <class Begin>
@@ -251,6 +254,7 @@ private:
     bool is_constructed_ = false, keeps_threads_ = false, must_take_numbers_ = false, never_ends_ = false;
     /// The run is given up, and a call that still returns goes no further.
     bool is_abandoned_ = false;
+    bool has_ended_ = false;
 };
 
 } // namespace deadheat::detail
