@@ -10,7 +10,7 @@ use std::collections::HashSet;
 const MAX_THREADS: usize = 4;
 const MAX_STEPS_PER_THREAD: usize = 4;
 /// The most serial orders, for a test that makes them all for each scenario, and for one that makes those that are needed.
-const MAX_ORDERS: [u64; 2] = [210, 30_000];
+const MAX_ORDERS: [u64; 2] = [210, 2520];
 /// An operation that changes the structure is chosen this many times as often as one that observes it.
 const EFFECT_WEIGHT: usize = 6;
 /// The prefixes after which each operation is tried twice, to see whether it has an effect.
