@@ -138,6 +138,8 @@ pub struct PreviousRun {
     pub threads: usize,
     /// How many of them belong to a test harness.
     pub harness_threads: usize,
+    /// Whether it described a generated test, and started no thread of its own.
+    pub only_describes: bool,
     /// Whether it exited with status 0.
     pub passed: bool,
     /// The first file that it changed for other runs too.
@@ -152,6 +154,7 @@ impl PreviousRun {
         PreviousRun {
             threads: run.records.started_threads(),
             harness_threads,
+            only_describes: !run.records.generated.messages.is_empty() && run.records.started_threads() <= harness_threads,
             passed: Outcome::of(run) == Outcome::Exit(0) && !run.records.reached_bound(),
             shared_file: run.records.shared_file.clone(),
             helpers: stage.first_helpers(),

@@ -159,6 +159,18 @@ fn further_iterations_in_place_are_a_difference_unless_more_is_printed() {
 }
 
 #[test]
+fn the_value_that_a_racing_access_finds_is_no_difference() {
+    let place = Place::new("in-place-values");
+    // This stands for padding, which holds what the runtime has left on a stack.
+    let racing = "static volatile int padding; padding = padding + msync((void *)0x130060000000, 1, 1);";
+    let source = ORDER.replace("    return 0;", &format!("{racing} return 0;"));
+    place.build("order", &source.replace("ROUNDS", "0").replace("CHECK", "1"));
+    let mut command = place.tool(&["hunt", "--", "./order"]);
+    let printed = text(&command.env("DEADHEAT_IN_PLACE", "check").output().unwrap());
+    assert!(printed.contains("F1 real") && !printed.contains("differ"), "{printed}");
+}
+
+#[test]
 fn a_run_with_a_misuse_is_still_compared() {
     let place = Place::new("in-place-misuse");
     let source = ORDER.replace("round < ROUNDS", "round < 2 + msync((void *)0x130060000000, 1, 1)");

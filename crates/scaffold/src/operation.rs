@@ -12,7 +12,7 @@ use crate::signature::{Function, Key, Receiver, Type};
 
 /// Methods with these words in their names are about memory or configuration, and differ between equivalent runs.
 const TUNING: &[&str] = &[
-    "capacity", "hasher", "hash", "shrink", "memory", "shard", "shards", "bucket",
+    "capacity", "hasher", "hash", "shrink", "memory", "shard", "shards", "bucket", "policy", "config",
 ];
 
 /// Who has the receiver.

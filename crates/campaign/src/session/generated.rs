@@ -13,7 +13,9 @@ use super::collector::Collector;
 use super::hunt::{Given, Searched, hunt_one};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
+use deadheat_planner::Effort;
 use deadheat_report::Remaining;
+use deadheat_report::completeness;
 use deadheat_report::notice::{BaselineNotice, GeneratedNotice, Notice};
 use deadheat_wire::scenario::{self, Values};
 use driver::Driver;
@@ -33,7 +35,16 @@ pub(super) fn hunt(
     let (host, total_deadline) = suite
         .map(|suite| (suite.host.clone(), suite.deadline))
         .unwrap_or_default();
-    let (mut hunt, mut searched) = hunt_one(program.clone(), options, collector, given)?;
+    // A thorough search would use up the budget on the threads of the test harness.
+    let only_describes = options.previous_run.as_ref().is_some_and(|first| first.only_describes);
+    let outer = (only_describes && options.effort == Effort::Thorough).then(|| Options {
+        effort: Effort::Normal,
+        ..options.clone()
+    });
+    let (mut hunt, mut searched) = hunt_one(program.clone(), outer.as_ref().unwrap_or(options), collector, given)?;
+    if outer.is_some() {
+        hunt.report.stats.effort = Some(completeness::Effort::Thorough);
+    }
     let Some(records) = searched.generated.take().filter(|_| options.extent == Extent::Hunt) else {
         return Ok((hunt, searched));
     };

@@ -1,9 +1,9 @@
 //! Compares two runs of one plan that were started in different ways.
 
 use super::Run;
-use super::records::{Process, Records};
+use super::records::{Of, Process, Records};
 use deadheat_model::MisuseKind;
-use deadheat_wire::record::Ended;
+use deadheat_wire::record::{Ended, Witness};
 
 /// The first part in which two runs differ.
 #[derive(Debug)]
@@ -31,6 +31,14 @@ macro_rules! fields {
     ($a:expr, $b:expr; $($field:ident),*) => {
         None$(.or_else(|| compare(stringify!($field), &$a.$field, &$b.$field)))*
     };
+}
+
+/// Records without the values that their accesses found. Padding and variables that are not yet written hold what the runtime has left on a stack.
+fn without_values<T: Clone>(records: &[Of<T>], witnesses: fn(&mut T) -> [&mut Witness; 2]) -> Vec<Of<T>> {
+    let mut records = records.to_vec();
+    let all = records.iter_mut().flat_map(|own| witnesses(&mut own.record));
+    all.for_each(|witness| witness.before.clear());
+    records
 }
 
 impl Run {
@@ -64,21 +72,21 @@ impl Records {
         // A run that begins after the start-up lacks some of the main thread's.
         let freed_uses =
             |records: &Records| Vec::from_iter(records.freed_uses.iter().filter(|used| used.thread.0 != 0).cloned());
-        // A variable on a stack that is written for the first time holds what the runtime has left there.
-        let pairs = |records: &Records| {
-            let mut pairs = Vec::from_iter(records.pairs.iter().map(|pair| (pair.process, pair.record.clone())));
-            let witnesses = pairs
-                .iter_mut()
-                .flat_map(|(_, pair)| [&mut pair.first, &mut pair.second]);
-            witnesses
-                .filter(|witness| witness.access.kind.writes())
-                .for_each(|witness| witness.before.clear());
-            pairs
+        let pairs = |records: &Records| without_values(&records.pairs, |pair| [&mut pair.first, &mut pair.second]);
+        let unordered =
+            |records: &Records| without_values(&records.unordered, |pair| [&mut pair.first, &mut pair.second]);
+        let meetings = |records: &Records| {
+            without_values(&records.meetings, |met| {
+                met.after.clear();
+                [&mut met.arriving, &mut met.postponed]
+            })
         };
         let of_process =
             |(a, b): (&Process, &Process)| fields!(a, b; modules, libraries, threads, thread_names, objects, steps);
         compare("ended", &end(self), &end(other))
-            .or_else(|| fields!(self, other; granules, functions, reached, cycles, meetings, unordered, misuses))
+            .or_else(|| fields!(self, other; granules, functions, reached, cycles, misuses))
+            .or_else(|| compare("meetings", &meetings(self), &meetings(other)))
+            .or_else(|| compare("unordered", &unordered(self), &unordered(other)))
             .or_else(|| compare("pairs", &pairs(self), &pairs(other)))
             .or_else(|| fields!(self, other; deadlock, hang, suspended, contention, contended, weak, log))
             .or_else(|| fields!(self, other; ended_early, places, busy, searches, edge_stacks, hand_offs, channels))

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 const SOURCE: &str = include_str!("inputs/structures.rs");
 
 /// Each faulty test, and parts of its report.
-const FAULTS: [(&str, &[&str]); 6] = [
+const FAULTS: [(&str, &[&str]); 7] = [
     (
         "lost_update",
         &[
@@ -20,6 +20,10 @@ const FAULTS: [(&str, &[&str]); 6] = [
     ("lost_wake_up", &["harmful lost wakeup", "does not return"]),
     ("leak", &["harmful leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
     ("two_permits", &["harmful lost wakeup", "acquire(), does not return"]),
+    (
+        "forgotten_waiter",
+        &["harmful lost wakeup", "lock.await(), does not return"],
+    ),
     ("wakes_one_waiter", &["should have woken", "`.may_block(\"wait\")`"]),
 ];
 
@@ -52,6 +56,12 @@ fn from_a_new_test_to_a_verified_fix() {
     assert_eq!(status, 0, "{output}");
     let (status, report) = cargo(&place, &["test", "--test", "tickets_concurrent", "--budget", "10m"]);
     assert!(status == 1 && report.contains("take() -> 0 | take() -> 0"), "{report}");
+    // That budget implies a thorough search, which must not spend it on the threads of the harness.
+    let runs = report
+        .split(" runs,")
+        .next()
+        .and_then(|before| before.rsplit(' ').next());
+    assert!(runs.unwrap().parse::<u32>().unwrap() < 20_000, "{report}");
     assert!(
         report.contains("--> src/lib.rs:"),
         "the trace is inside the library: {report}"
@@ -125,7 +135,7 @@ fn correct_structures_are_clean(place: &Place) {
     };
     let (alone, together) = (report("1"), report("8"));
     let tests = alone["tests"].as_array().unwrap();
-    assert_eq!(tests.len(), 9);
+    assert_eq!(tests.len(), 10);
     assert!(alone["stats"]["scenarios"]["exhaustive"].as_u64() > Some(50), "{alone}");
     for (test, again) in tests.iter().zip(together["tests"].as_array().unwrap()) {
         assert!(

@@ -18,8 +18,8 @@ const FINISHING_FACTOR: u64 = 3;
 /// And this many times while it shows news.
 const MAX_FACTOR: u64 = 8;
 
-/// A scenario whose first run costs more than this has less patience, as one does with a call that spins for ever.
-const USUAL_COST: Cost = 10_000;
+/// It also ends when it has cost this much for each run of its patience, so that costly runs do not keep other scenarios waiting.
+const COST_PER_RUN: Cost = 25_000;
 
 /// What the searches of a test's scenarios have shown.
 #[derive(Clone, Debug, Default)]
@@ -118,7 +118,8 @@ impl<'a> ScenarioSearch<'a> {
         let will_finish = !progress.is_finished && progress.estimate <= finishing && progress.runs < finishing;
         let has_patience = self.runs - self.last_news < self.patience && self.runs / MAX_FACTOR < self.patience;
         let has_all = progress.is_finished && progress.diverged == 0 && progress.obstacle.is_none();
-        if has_all || self.runs >= self.max_runs || !will_finish && !has_patience {
+        let is_spent = self.runs >= self.max_runs || self.result.cost >= self.patience * COST_PER_RUN;
+        if has_all || is_spent || !will_finish && !has_patience {
             return None;
         }
         let scripted = match self.runs % 4 {
@@ -155,9 +156,6 @@ impl<'a> ScenarioSearch<'a> {
             .flat_map(|(history, points)| pairs::paths(self.scenario, history, points))
         {
             self.see(path);
-        }
-        if self.runs == 0 {
-            self.patience = (self.patience * USUAL_COST / cost.max(USUAL_COST)).max(1);
         }
         (self.runs, self.result.cost) = (self.runs + 1, self.result.cost + cost);
         self.last_news == self.runs

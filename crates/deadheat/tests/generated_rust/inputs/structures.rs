@@ -263,3 +263,62 @@ fn forbids_nesting() {
     };
     Test::new(|| ()).guard("enter", enter, |guard| guard).run();
 }
+
+/// An asynchronous lock. If it wakes only one waiter, a future that is dropped takes the wake-up with it.
+#[derive(Default)]
+struct AsyncLock {
+    state: Mutex<(bool, Vec<Waker>)>,
+    wakes_one: bool,
+}
+
+struct AsyncGuard(&'static AsyncLock);
+
+impl AsyncLock {
+    fn try_lock(&'static self, waker: Option<&Waker>) -> Option<AsyncGuard> {
+        let (is_held, waiters) = &mut *self.state.lock().unwrap();
+        if std::mem::replace(is_held, true) {
+            waiters.extend(waker.cloned());
+            return None;
+        }
+        Some(AsyncGuard(self))
+    }
+}
+
+impl Drop for AsyncGuard {
+    fn drop(&mut self) {
+        let (is_held, waiters) = &mut *self.0.state.lock().unwrap();
+        *is_held = false;
+        let count = if self.0.wakes_one { 1 } else { usize::MAX };
+        waiters.drain(..count.min(waiters.len())).for_each(Waker::wake);
+    }
+}
+
+fn async_lock(wakes_one: bool) {
+    let state = Mutex::default;
+    Test::new(move || AsyncLock {
+        state: state(),
+        wakes_one,
+    })
+    .future_guard(
+        "lock",
+        |lock| {
+            poll_fn(|task| {
+                lock.try_lock(Some(task.waker()))
+                    .map_or(Poll::Pending, |guard| Some(guard).into())
+            })
+        },
+        |guard| guard.op("is_held", |guard| guard.0.state.lock().unwrap().0),
+    )
+    .try_guard("try_lock", |lock| lock.try_lock(None), |guard| guard)
+    .run();
+}
+
+#[test]
+fn correct_async_lock() {
+    async_lock(false);
+}
+
+#[test]
+fn forgotten_waiter() {
+    async_lock(true);
+}
