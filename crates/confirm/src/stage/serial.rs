@@ -100,6 +100,10 @@ impl Serial<'_> {
         if let Some(runs) = self.kept().runs.get(&request) {
             return runs.clone();
         }
+        // One history can need thousands of them.
+        if self.stage.stopped() {
+            return None;
+        }
         let run = self.stage.executor().run_serially(request.clone()).ok()?;
         // Workers may make them twice, so they do not count.
         self.stage.runs.fetch_sub(1, Relaxed);

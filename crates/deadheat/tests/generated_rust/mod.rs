@@ -172,6 +172,20 @@ fn each_bug_is_found(place: &Place) {
             assert!(report.contains(part), "{name}: no {part:?} in {report}");
         }
     }
+    let options = [
+        "--effort",
+        "quick",
+        "--budget",
+        "10m",
+        "--store",
+        "two",
+        "--",
+        "two_lost_updates",
+    ];
+    let (_, report) = cargo(place, &[&["test", "--test", "structures"], &options[..]].concat());
+    for scenario in ["increment() | increment()", "add_two() | add_two()"] {
+        assert!(report.contains(scenario), "{report}");
+    }
     let (status, report) = test("forbids_nesting", "quick");
     assert!(
         status == 0 && report.contains("while its thread holds a guard"),

@@ -135,7 +135,7 @@ impl<'a> Candidates<'a> {
             .filter(|_| pair.iter().any(|own| self.may_wait(*own)));
         let further = match self.generator.below(3) {
             _ if prefix == 0 => None,
-            0 => drop.map(|drop| (1 + self.generator.below(2), drop)),
+            0 => drop.map(|drop| (1 + self.generator.below(3), drop)),
             1 => waiter.map(|waiter| (3, waiter)),
             _ => None,
         };

@@ -143,7 +143,7 @@ impl<'a> Driver<'a> {
         let urgency = |sign: &Sign, scenario: &Scenario| match like {
             Some(like) if sign.stands_for(like) => Urgency::Now,
             None if !is_named => leads.urgency(sign, scenario),
-            None if !leads.is_dismissed(sign) => Urgency::Now,
+            None if !leads.is_dismissed(sign, scenario) => Urgency::Now,
             _ => Urgency::Known,
         };
         let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
@@ -311,7 +311,7 @@ impl<'a> Driver<'a> {
         }
         self.stage.set_deadline(deadline);
         let urgency = self.leads.urgency(&lead.sign, &lead.scenario);
-        self.leads.dismiss([original]);
+        self.leads.dismiss([original], &lead.scenario);
         self.has_assumed |= urgency == Urgency::Assumed;
         if urgency > Urgency::Later {
             return Ok(());
@@ -363,7 +363,8 @@ impl<'a> Driver<'a> {
         if let Some(lead) = followed {
             let text = scenario.text(&self.test.description);
             self.hunts += 1;
-            self.leads.dismiss(lead.races.iter().chain([&lead.sign]).cloned());
+            self.leads
+                .dismiss(lead.races.iter().chain([&lead.sign]).cloned(), scenario);
             let is_of_lead = |finding: &&Finding| finding.scenario.as_ref().is_some_and(|own| own.text == text);
             let mut findings = own.report.findings.iter().filter(is_of_lead);
             if findings.any(|finding| finding.verdict >= Verdict::Real) {

@@ -52,23 +52,24 @@ pub(super) struct Lead {
 impl Lead {
     /// Whether this shrunk lead probably has the cause of a sign in another scenario, which makes all its concurrent calls too.
     pub fn resembles(&self, sign: &Sign, scenario: &Scenario) -> bool {
-        let count = |of: &Scenario, operation| {
-            of.threads()
-                .iter()
-                .flatten()
-                .filter(|call| call.operation == operation)
-                .count()
-        };
-        let has = |operation| count(scenario, operation) >= count(&self.scenario, operation);
-        let mut own = self.scenario.threads().iter().flatten();
         let is_wrong_result = matches!(self.sign, Sign::Violation(Violation::NotLinearizable, _));
         let is_like = if sign.is_minor() {
             is_wrong_result
         } else {
             self.sign.is_of_kind(sign)
         };
-        is_like && own.all(|call| has(call.operation))
+        is_like && has_calls_of(scenario, &self.scenario)
     }
+}
+
+/// Whether a scenario makes all the concurrent calls of another.
+pub(super) fn has_calls_of(scenario: &Scenario, other: &Scenario) -> bool {
+    let count = |of: &Scenario, operation| {
+        let calls = of.threads().iter().flatten();
+        calls.filter(|call| call.operation == operation).count()
+    };
+    let mut calls = other.threads().iter().flatten();
+    calls.all(|call| count(scenario, call.operation) >= count(other, call.operation))
 }
 
 impl Sign {

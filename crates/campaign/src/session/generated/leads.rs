@@ -3,14 +3,14 @@
 //! One bug shows in many scenarios, and following each would use up the search. A sign of the same kind as a finding therefore
 //! waits for its turn. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
 
-use super::lead::{Lead, Sign, Urgency};
+use super::lead::{Lead, Sign, Urgency, has_calls_of};
 use deadheat_api::protocol::scenario::Scenario;
 
 /// The leads of one test.
 #[derive(Debug, Default)]
 pub(super) struct Leads {
-    /// The signs that have had their hunt.
-    dismissed: Vec<Sign>,
+    /// The signs that have had their hunt, each with its scenario.
+    dismissed: Vec<(Sign, Scenario)>,
     /// The shrunk leads that were proven.
     proven: Vec<Lead>,
     /// The smallest lead of each sign that waits.
@@ -18,15 +18,19 @@ pub(super) struct Leads {
 }
 
 impl Leads {
-    pub fn is_dismissed(&self, sign: &Sign) -> bool {
-        self.dismissed.iter().any(|other| other.is_same(sign))
+    /// Different bugs can make the same result wrong, so a violation counts as known only beside the same calls.
+    pub fn is_dismissed(&self, sign: &Sign, scenario: &Scenario) -> bool {
+        let is_violation = matches!(sign, Sign::Violation(..));
+        let mut same = self.dismissed.iter().filter(|(other, _)| other.is_same(sign));
+        same.any(|(_, other)| !is_violation || has_calls_of(scenario, other))
     }
 
     pub fn urgency(&self, sign: &Sign, scenario: &Scenario) -> Urgency {
         let has_resemblance = self.proven.iter().any(|lead| lead.resembles(sign, scenario));
         match sign {
-            _ if self.is_dismissed(sign) => Urgency::Known,
+            _ if self.is_dismissed(sign, scenario) => Urgency::Known,
             Sign::Violation(..) | Sign::NotAtomic(_) if has_resemblance => Urgency::Assumed,
+            _ if self.dismissed.iter().any(|(other, _)| other.is_same(sign)) => Urgency::Later,
             _ if self.proven_like(sign) > 0 || sign.is_minor() => Urgency::Later,
             _ => Urgency::Now,
         }
@@ -36,8 +40,9 @@ impl Leads {
         self.proven.iter().filter(|lead| lead.sign.is_of_kind(sign)).count()
     }
 
-    pub fn dismiss(&mut self, signs: impl IntoIterator<Item = Sign>) {
-        self.dismissed.extend(signs);
+    pub fn dismiss(&mut self, signs: impl IntoIterator<Item = Sign>, scenario: &Scenario) {
+        self.dismissed
+            .extend(signs.into_iter().map(|sign| (sign, scenario.clone())));
     }
 
     pub fn add_proven(&mut self, lead: Lead) {

@@ -177,8 +177,9 @@ impl Searcher<'_> {
     ) -> Result<Search, RunError> {
         let (stage, options, mut result) = (self.stage, self.options, Search::default());
         if !scenario.is_valid(&self.test.description) {
-            result.serial_failure =
-                Some("it uses a handle that its thread cannot have, or does not release a guard".into());
+            result.serial_failure = Some(
+                "a thread uses a handle that it cannot have, or lacks the `NAME.drop()` of a guard or future".into(),
+            );
             return Ok(result);
         }
         let scenarios = std::slice::from_ref(scenario);

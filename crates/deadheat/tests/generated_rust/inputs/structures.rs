@@ -322,3 +322,14 @@ fn correct_async_lock() {
 fn forgotten_waiter() {
     async_lock(true);
 }
+
+/// Both lost updates show only in the result of `get`.
+#[test]
+fn two_lost_updates() {
+    let add_two = |counter: &AtomicU8| counter.store(counter.load(SeqCst) + 2, SeqCst);
+    Test::new(<[AtomicU8; 2]>::default)
+        .op("increment", |counters| increment(&counters[0]))
+        .op("add_two", move |counters| add_two(&counters[1]))
+        .op("get", |counters| (counters[0].load(SeqCst), counters[1].load(SeqCst)))
+        .run();
+}
