@@ -239,7 +239,9 @@ impl<S: Sync + 'static, P> Test<S, P> {
                 panic!("the scenario has more than {MAX_ORDERS} serial orders")
             }
             Ok(scenario) if !scenario.is_valid(test) => {
-                panic!("a thread of the scenario uses a handle that it cannot have, or lacks the `NAME.drop()` of a guard or future")
+                panic!(
+                    "a thread of the scenario uses a handle that it cannot have, or lacks the `NAME.drop()` of a guard or future"
+                )
             }
             Ok(_) => test.scenarios.push(text.into()),
         }

@@ -18,7 +18,7 @@ use crate::frame::user_frames;
 use deadheat_model::{FindingKind, Verdict};
 use statement::hash;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The leading digits that a corrected fingerprint keeps of the one that collided.
 pub const FAMILY_DIGITS: usize = 8;
@@ -223,7 +223,18 @@ impl Finding {
         }
         if let Some(origin) = self.origin.as_ref().filter(|_| !has_same_origin(self, known)) {
             self.fingerprint = corrected(&self.fingerprint, &origin.key);
+        } else if let Some((own, _)) = self.violating_calls().zip(known.violating_calls()).filter(|(a, b)| a != b) {
+            self.fingerprint = corrected(&self.fingerprint, &own);
         }
+    }
+
+    /// Tells apart the violations of a generated test that blame the same results: by their concurrent operations, and by
+    /// whether the results are only not atomic.
+    fn violating_calls(&self) -> Option<String> {
+        let scenario = self.scenario.as_ref().filter(|own| own.violation.is_some())?;
+        let concurrent = scenario.calls.iter().filter(|call| (1..=scenario.threads).contains(&call.part));
+        let names = BTreeSet::from_iter(concurrent.filter_map(|call| call.call.split('(').next()));
+        Some(format!("{} {}", scenario.only_not_atomic, Vec::from_iter(names).join(" ")))
     }
 
     /// Whether a race is in code that other bugs can share: a library, or a helper that gets its variable by pointer.

@@ -172,19 +172,25 @@ fn each_bug_is_found(place: &Place) {
             assert!(report.contains(part), "{name}: no {part:?} in {report}");
         }
     }
-    let options = [
-        "--effort",
-        "quick",
-        "--budget",
-        "10m",
-        "--store",
-        "two",
-        "--",
-        "two_lost_updates",
-    ];
-    let (_, report) = cargo(place, &[&["test", "--test", "structures"], &options[..]].concat());
-    for scenario in ["increment() | increment()", "add_two() | add_two()"] {
-        assert!(report.contains(scenario), "{report}");
+    let (_, report) = cargo(
+        place,
+        &[
+            "test",
+            "--test",
+            "structures",
+            "--store",
+            "two",
+            "--effort",
+            "normal",
+            "--budget",
+            "10m",
+            "--",
+            "two_lost",
+        ],
+    );
+    // The third finding is that `get` is not atomic.
+    for part in ["increment() | increment()", "add_two() | add_two()", "3 real"] {
+        assert!(report.contains(part), "{report}");
     }
     let (status, report) = test("forbids_nesting", "quick");
     assert!(

@@ -10,7 +10,7 @@ use super::origin::{LockName, blamed, unlocked_and_locked, variable_path};
 use super::same_family;
 use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
 use crate::frame::{is_same_line, is_same_place, user_frame, user_frames};
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, Violation};
 use deadheat_model::{AccessKind, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 
@@ -387,6 +387,25 @@ fn is_same_violation(a: &Finding, b: &Finding) -> bool {
         && (is_same(&own.first_stack, &other.first_stack) || is_same(&own.previous_stack, &other.previous_stack))
 }
 
+/// Whether two entries with wrong results are different bugs, even if they blame the same results: only one is merely not
+/// atomic, or they need a preemption in different functions.
+fn are_other_violations(a: &Finding, b: &Finding) -> bool {
+    let [Some((is_minor, place)), Some((is_other_minor, other_place))] = [a, b].map(|entry| {
+        let scenario = entry
+            .scenario
+            .as_ref()
+            .filter(|own| own.violation == Some(Violation::NotLinearizable))?;
+        let swap = entry.story.as_ref().and_then(|story| story.swap.as_ref());
+        Some((
+            scenario.only_not_atomic,
+            swap.and_then(|swap| user_frame(&swap.second_stack)).map(function),
+        ))
+    }) else {
+        return false;
+    };
+    is_minor != is_other_minor || place.zip(other_place).is_some_and(|(a, b)| a != b)
+}
+
 /// Disjoint sets of entries. Two anchored sets cannot be joined.
 struct Sets {
     parent: Vec<usize>,
@@ -484,7 +503,9 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
     for &a in &failures {
         let is_same = |b: &&usize| {
             let ((one, origin), (other, others)) = (entries[a], entries[**b]);
-            is_timing(a) == is_timing(**b) && (origin.is_same_failure(others) || is_fault_of(one, other))
+            is_timing(a) == is_timing(**b)
+                && !are_other_violations(one, other)
+                && (origin.is_same_failure(others) || is_fault_of(one, other))
         };
         for &b in failures.iter().filter(is_same) {
             let (root_a, root_b) = (sets.root(a), sets.root(b));
