@@ -91,11 +91,17 @@ pub fn is_harness(sites: &SiteIndex, run: &Run, process: usize, step: &Step) -> 
     let frames = Names::new(sites).of(&context).stack(&step.stack, step.access.is_some());
     let innermost = frames.iter().find(|frame| !Known::AtomicWrapper.is_in(&frame.file));
     let is_private = innermost.is_some_and(|frame| Known::RustPrivate.is_in(&frame.file) || is_framework(frame));
-    // A generated test starts and joins its threads there.
-    let mut callers = frames.iter().filter(|frame| !is_system(frame));
-    let is_driver = callers
-        .next()
-        .is_some_and(|frame| frame.drives_scenario() && frame.file_name().starts_with("execution."));
+    // A generated test starts and joins its threads there, and ends the process.
+    let is_in_std = frames.first().is_some_and(is_system);
+    let mut callers = frames
+        .iter()
+        .filter(|frame| !(is_system(frame) || is_in_std && frame.file.is_empty()));
+    let is_driver = callers.next().is_some_and(|frame| {
+        frame.drives_scenario()
+            && ["execution.", "request."]
+                .iter()
+                .any(|stem| frame.file_name().starts_with(stem))
+    });
     is_private || is_driver || is_scaffolding(&frames) || !frames.is_empty() && frames.iter().all(is_system)
 }
 

@@ -192,6 +192,10 @@ fn each_bug_is_found(place: &Place) {
     for part in ["increment() | increment()", "add_two() | add_two()", "3 real"] {
         assert!(report.contains(part), "{report}");
     }
+    assert!(
+        !report.contains("calls `Test::run`"),
+        "a step of the harness is shown: {report}"
+    );
     let (status, report) = test("forbids_nesting", "quick");
     assert!(
         status == 0 && report.contains("while its thread holds a guard"),
