@@ -87,7 +87,15 @@ impl Executed {
             is_real_time: self.is_real_time,
             excused,
         };
-        check.verdict(&mut stage.serial(&self.test))
+        let mut serial = stage.serial(&self.test);
+        let refused = serial.refused();
+        let verdict = check.verdict(&mut serial);
+        // A run that was not made might have explained the history.
+        if serial.refused() > refused {
+            Verdict::Unknown
+        } else {
+            verdict
+        }
     }
 }
 

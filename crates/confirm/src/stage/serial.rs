@@ -29,6 +29,8 @@ struct Kept {
     varying: BTreeSet<(u32, Variation, usize)>,
     /// The tests and scenarios in which that happened.
     uncompared: HashSet<(u32, Scenario)>,
+    /// The runs that were not made because the stage was stopped.
+    refused: u64,
 }
 
 /// Why results differ between serial runs of the same order.
@@ -102,6 +104,7 @@ impl Serial<'_> {
         }
         // One history can need thousands of them.
         if self.stage.stopped() {
+            self.kept().refused += 1;
             return None;
         }
         let run = self.stage.executor().run_serially(request.clone()).ok()?;
@@ -145,6 +148,11 @@ impl Serial<'_> {
             .iter()
             .filter(|(test, own, _)| (*test, *own) == (self.test.number, reason));
         own.map(|(.., operation)| *operation).collect()
+    }
+
+    /// The runs that were not made so far because the stage was stopped.
+    pub(super) fn refused(&self) -> u64 {
+        self.kept().refused
     }
 
     /// Whether every result of this scenario that counts has been compared so far.
