@@ -20,7 +20,10 @@ struct State {
 /// A value with a number. It panics if it is dropped twice or used afterwards.
 ///
 /// As an argument, each has a number of its own, and the test fails if it is never dropped although serial runs drop it.
-pub struct Payload(&'static State);
+pub struct Payload(
+    /// Unlike a reference, a pointer may be in a slot that a library has made with `mem::zeroed` or `mem::uninitialized`.
+    *const State,
+);
 
 // SAFETY: the number is only written through the last reference, as in a `Box`.
 unsafe impl Send for Payload {}
@@ -42,12 +45,20 @@ impl Payload {
         })))
     }
 
+    fn state(&self) -> &'static State {
+        // SAFETY: it is never freed.
+        unsafe { &*self.0 }
+    }
+
     /// Its number.
     #[track_caller]
     pub fn get(&self) -> u8 {
         // SAFETY: only `drop` writes it.
-        let number = unsafe { *self.0.number.get() };
-        assert!(self.0.is_alive.add(0) == 1, "a payload is used after it was dropped");
+        let number = unsafe { *self.state().number.get() };
+        assert!(
+            self.state().is_alive.add(0) == 1,
+            "a payload is used after it was dropped"
+        );
         number
     }
 }
@@ -56,18 +67,18 @@ impl Drop for Payload {
     fn drop(&mut self) {
         // A second panic would abort the process and hide the first.
         assert!(
-            self.0.is_alive.add(-1) == 1 || std::thread::panicking(),
+            self.state().is_alive.add(-1) == 1 || std::thread::panicking(),
             "a payload is dropped twice"
         );
         // SAFETY: this is the last reference.
-        unsafe { *self.0.number.get() = 0 };
-        self.0.ledger.into_iter().for_each(|ledger| _ = ledger.add(-1));
+        unsafe { *self.state().number.get() = 0 };
+        self.state().ledger.into_iter().for_each(|ledger| _ = ledger.add(-1));
     }
 }
 
 impl Clone for Payload {
     fn clone(&self) -> Payload {
-        Payload::counted(self.get(), self.0.ledger)
+        Payload::counted(self.get(), self.state().ledger)
     }
 }
 

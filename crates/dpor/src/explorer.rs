@@ -3,7 +3,6 @@
 use crate::estimate::Estimator;
 use crate::frontier::{Branch, Frontier};
 use crate::job::{Bounds, Expansion, Job, Knowledge, Lessons, Reached, Status};
-use deadheat_model::ThreadId;
 use deadheat_model::execution::{Aim, Obstacle, Role};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -165,18 +164,8 @@ impl Explorer {
         aims.map(|(_, aim)| self.job_with(*aim)).collect()
     }
 
-    /// A job in which this thread runs first, and is paused before the access with this key until no other can run. Its result must
-    /// not be applied.
-    pub fn paused_job(&self, thread: ThreadId, key: u32) -> Job {
-        // The other threads do not stop, since they have no access with the key 0.
-        self.job_with(Aim {
-            writer: thread,
-            write: key,
-            read: 0,
-        })
-    }
-
-    fn job_with(&self, aim: Aim) -> Job {
+    /// A job with this aim. It is no part of the enumeration.
+    pub fn job_with(&self, aim: Aim) -> Job {
         Job {
             number: 0,
             branch: Branch::default(),

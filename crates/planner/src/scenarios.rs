@@ -1,16 +1,17 @@
 //! Which scenarios of a generated test are searched (after Choudhary, Lu and Pradel, ICSE 2017).
 //!
 //! The sizes take turns by their shares of the effort, so that a budget cuts all alike.
-//! Candidates are pairs of operations, rival waiters, random scenarios and grown ones. They first get a *probe*: two to four serial runs,
-//! which cost a small part of a search and show the path that each call takes. Only candidates that would run new pairs of paths
-//! concurrently are searched. A scenario whose search shows new edges is grown into candidates of the next size. Operations that only
-//! observe the structure are chosen less often, and run only beside each other when nothing else is new.
+//! Candidates are pairs of operations, pairs with a repeated step, rival waiters, random scenarios and grown ones. They first get a
+//! *probe*: two to four serial runs, which cost a small part of a search and show the path that each call takes. Only candidates that
+//! would run new pairs of paths concurrently are searched. A scenario whose search shows new edges is grown into candidates of the next
+//! size. Operations that only observe the structure are chosen less often, and run only beside each other when nothing else is new.
 //!
 //! First searches are short. Longer ones run between them, and get more of the effort when new scenarios show nothing new.
 
 mod behaviour;
 mod candidates;
 mod deepening;
+mod filling;
 mod pairs;
 mod pauses;
 mod search;
@@ -21,7 +22,7 @@ pub use search::{Known, Patience, ScenarioRun, ScenarioSearch, Searched};
 use crate::effort::Effort;
 use candidates::Candidates;
 use deadheat_api::protocol::description::Description;
-use deadheat_api::protocol::scenario::{Call, Scenario};
+use deadheat_api::protocol::scenario::Scenario;
 use deadheat_model::cost::Cost;
 use deepening::Deepening;
 use std::collections::HashSet;
@@ -38,6 +39,8 @@ const SEARCHED_DIVISOR: usize = 8;
 const QUIET_PROBES: u32 = 2;
 /// A candidate counts this many times less if it contains the scenario of a finding, since it would probably fail in the same way.
 const FAILING_DIVISOR: u64 = 4;
+/// This many calls of a prefix cost about as much as the rest of a run.
+const PREFIX_CALLS: u64 = 24;
 /// Longer searches get this percentage of the cost of a first search without news, and of one with news.
 const AGAIN_PERCENT: [Cost; 2] = [150, 25];
 /// The scenarios that are searched again together.
@@ -65,14 +68,14 @@ fn allowance(effort: Effort) -> Cost {
     }
 }
 
-/// Whether each thread of `part` has one of `threads` to itself that calls all its operations. The bits of `taken` mark those in use.
-fn contains(threads: &[Vec<Call>], part: &[Vec<Call>], taken: u32) -> bool {
-    let Some((calls, rest)) = part.split_first() else {
-        return true;
+/// Whether a scenario makes all the concurrent calls of another.
+pub fn has_calls_of(scenario: &Scenario, other: &Scenario) -> bool {
+    let count = |of: &Scenario, operation| {
+        let calls = of.threads().iter().flatten();
+        calls.filter(|call| call.operation == operation).count()
     };
-    let has = |at: usize, call: &Call| threads[at].iter().any(|own| own.operation == call.operation);
-    let mut free = (0..threads.len()).filter(|at| taken >> at & 1 == 0);
-    free.any(|at| calls.iter().all(|call| has(at, call)) && contains(threads, rest, taken | 1 << at))
+    let mut calls = other.threads().iter().flatten();
+    calls.all(|call| count(scenario, call.operation) >= count(other, call.operation))
 }
 
 /// The search of one size.
@@ -215,10 +218,8 @@ impl<'a> ScenarioPlanner<'a> {
                 let (scenario, pairs) = &waiting[*at];
                 let calls = scenario.threads().iter().flatten().count() as u64;
                 let gain = 1024 * pairs.iter().map(|pair| u64::from(pair.weight)).sum::<u64>() / calls.pow(2);
-                match failing
-                    .iter()
-                    .any(|part| contains(scenario.threads(), part.threads(), 0))
-                {
+                let gain = gain / (1 + scenario.parts[0].len() as u64 / PREFIX_CALLS);
+                match failing.iter().any(|part| has_calls_of(scenario, part)) {
                     true => gain / FAILING_DIVISOR,
                     false => gain,
                 }

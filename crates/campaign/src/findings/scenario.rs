@@ -38,6 +38,11 @@ fn beginning(result: &str) -> &str {
     result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default()
 }
 
+/// Whether a result, or the first part of a tuple, usually means "not now". This only decides how a violation is reported.
+fn may_be_failure(result: &str) -> bool {
+    is_failure(result.trim_start_matches('('))
+}
+
 /// The name under which an operation is exempted. The polls of a future follow its rules.
 fn rule_name(test: &Description, operation: usize) -> &str {
     let name = &*test.operations[operation].name;
@@ -61,7 +66,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
             continue;
         };
         let (operation, result) = (rule_name(test, own).to_owned(), beginning(result).to_owned());
-        if is_failure(&result)
+        if may_be_failure(&result)
             && tried.insert((own, Some(result.clone())))
             && passes(&|rules| rules.operations[own].failures.push(result.clone()))
         {
@@ -113,7 +118,7 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
         history::Outcome::Returned(result) if is_final(result) => false,
         history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
             let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
-            is_failure(result) || alike.all(|call| only_observes(stage, executed, call))
+            may_be_failure(result) || alike.all(|call| only_observes(stage, executed, call))
         }
         _ => false,
     };
@@ -127,6 +132,17 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
         .filter(|(number, _)| excused.contains(number));
     let names = BTreeSet::from_iter(calls.map(|(_, (_, call))| rule_name(test, call.operation).to_owned()));
     Some(names.into_iter().collect())
+}
+
+/// Whether no order gives the results of these operations, whatever the other calls return. An example is an empty queue after a
+/// finished push. Callers rely on such results more often than on those that only contradict other results.
+pub fn is_plainly_wrong(stage: &Stage, executed: &Executed, operations: &[String]) -> bool {
+    let test = &executed.test.description;
+    let mut rules = test.clone();
+    for (number, operation) in rules.operations.iter_mut().enumerate() {
+        operation.is_ignored |= !operations.iter().any(|name| name == rule_name(test, number));
+    }
+    executed.verdict(stage, &rules, &[]) == Verdict::WrongResults
 }
 
 /// The operations to which a violation is attributed, and the rules that would allow it.

@@ -8,9 +8,10 @@ use crate::program::site_index::SiteIndex;
 use deadheat_confirm::weak::{choices, listed};
 use deadheat_confirm::{Executor, Run, RunError};
 use deadheat_dpor::{Expansion, Job};
-use deadheat_model::execution::Role;
+use deadheat_model::execution::{NewKey, Role};
 use deadheat_model::search::Reversals;
 use deadheat_model::weak::MemoryModel;
+use deadheat_report::frame::Frame;
 use deadheat_wire::plan::{Base, Plan, Policy, Search};
 use deadheat_wire::weak::{Choices, Weak};
 use std::collections::HashMap;
@@ -69,33 +70,38 @@ pub fn run(
     Ok((detection, expansion))
 }
 
-/// The roles of the keys that were new to a run. `known` has those of its batch.
-pub fn new_roles(run: &Run, sites: &SiteIndex, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
+/// Describes the keys that were new to a run. `describe` can ask for the frames of each.
+fn new_keys<T>(
+    run: &Run,
+    sites: &SiteIndex,
+    mut describe: impl FnMut(&NewKey, &mut dyn FnMut() -> Vec<Frame>) -> T,
+) -> Vec<(u32, T)> {
     let Some(log) = run.records.log.as_ref().filter(|log| !log.new_keys.is_empty()) else {
         return Vec::new();
     };
     let (context, mut names) = (Context::of(&run.records, 0), Names::new(sites));
     let mut described = names.of(&context);
-    let roles = log.new_keys.iter().map(|new| {
-        let classify = || role(new.kind, new.size, &described.stack(&new.stack, false));
-        (new.key, *known.entry(new.key).or_insert_with(classify))
-    });
-    roles.collect()
+    let keys = log.new_keys.iter();
+    keys.map(|new| (new.key, describe(new, &mut || described.stack(&new.stack, false))))
+        .collect()
 }
 
-/// The keys that were new to a run, each with a hash of its innermost statements outside of standard libraries. Unlike a key, that is the
-/// same for all callers of a function. It takes two statements, since the first may be in a wrapper of atomic operations.
-pub fn new_statements(run: &Run, sites: &SiteIndex) -> Vec<(u32, u64)> {
-    let Some(log) = run.records.log.as_ref().filter(|log| !log.new_keys.is_empty()) else {
-        return Vec::new();
-    };
-    let (context, mut names) = (Context::of(&run.records, 0), Names::new(sites));
-    let mut described = names.of(&context);
-    let statements = log.new_keys.iter().map(|new| {
-        let (frames, mut hasher) = (described.stack(&new.stack, false), DefaultHasher::new());
+/// The roles of the keys that were new to a run. `known` has those of its batch.
+pub fn new_roles(run: &Run, sites: &SiteIndex, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
+    new_keys(run, sites, |new, frames| {
+        *known
+            .entry(new.key)
+            .or_insert_with(|| role(new.kind, new.size, &frames()))
+    })
+}
+
+/// The same, each with a hash of its innermost statements outside of standard libraries. Unlike a key, that is the same for all callers
+/// of a function. It takes two statements, since the first may be in a wrapper of atomic operations.
+pub fn new_roles_and_statements(run: &Run, sites: &SiteIndex) -> Vec<(u32, (Role, u64))> {
+    new_keys(run, sites, |new, frames| {
+        let (frames, mut hasher) = (frames(), DefaultHasher::new());
         let own = frames.iter().filter(|frame| !frame.of_system()).take(2);
         own.for_each(|frame| (&frame.file, frame.line, frame.column).hash(&mut hasher));
-        (new.key, hasher.finish())
-    });
-    statements.collect()
+        (role(new.kind, new.size, &frames), hasher.finish())
+    })
 }

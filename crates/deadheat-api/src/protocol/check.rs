@@ -6,7 +6,7 @@
 //! blocked calls would return when started afresh. Only the serial runs that could explain the history are made.
 
 use super::description::Description;
-use super::history::{Entry, History, Outcome};
+use super::history::{History, Outcome};
 use super::orders::{self, Fitting, Trial};
 use super::scenario::{Call, Scenario};
 use std::sync::Arc;
@@ -173,7 +173,15 @@ impl Check<'_> {
                 }
                 let run = run.filter(|run| run.panic().is_none());
                 *is_unknown |= run.is_none() && matches!(pace, Pace::Usual([]));
-                match run.is_some_and(|run| self.is_explained_by(&run, scenario, varying)) {
+                let explains = |run: History| {
+                    let mut calls = scenario.calls().map(|(_, call)| call).enumerate();
+                    self.is_explained_by(&run, scenario, varying)
+                        && calls.all(|call| {
+                            self.is_same(call, &run, varying)
+                                || self.counts_handles(serial, (scenario, order, &run), call.0)
+                        })
+                };
+                match run.is_some_and(explains) {
                     true => Trial::Passes,
                     false => Trial::Fails,
                 }
@@ -192,7 +200,6 @@ impl Check<'_> {
             let may_be_stale = !self.is_real_time && (1..self.scenario.suffix()).contains(part);
             may_be_stale && is_failure(result)
                 || self.excused.contains(number)
-                || result.parse::<u64>().is_ok() && self.replacements_during(*number) > 0
                 || self.test.operations[call.operation]
                     .failures
                     .iter()
@@ -201,18 +208,44 @@ impl Check<'_> {
         failed.map(|(number, _)| number).collect()
     }
 
-    /// The handles that were replaced during this call. That takes two steps, and a count of the handles can see both the new and the old.
-    fn replacements_during(&self, number: usize) -> u64 {
-        let replaces = |call: &Call| {
-            self.test.operations[call.operation]
-                .produces
-                .is_some_and(|kind| !self.test.is_guard(kind))
-        };
+    /// The kinds of the handles that were replaced during this call. That takes two steps, and a count of the handles can see both the
+    /// new and the old.
+    fn replaced_during(&self, number: usize) -> Vec<usize> {
         let others = self.scenario.calls().zip(&self.history.entries).enumerate();
-        let overlaps = |entry: &Entry| entry.overlaps(&self.history.entries[number]);
         others
-            .filter(|(other, ((_, call), entry))| *other != number && replaces(call) && overlaps(entry))
-            .count() as u64
+            .filter(|(other, (_, entry))| *other != number && entry.overlaps(&self.history.entries[number]))
+            .filter_map(|(_, ((_, call), _))| self.test.operations[call.operation].produces)
+            .filter(|kind| !self.test.is_guard(*kind))
+            .collect()
+    }
+
+    /// Whether a call's result counts the handles that were replaced during it: it changes if a further thread has one.
+    fn counts_handles(
+        &self,
+        serial: &mut dyn Specification,
+        (scenario, order, run): (&Scenario, &[usize], &History),
+        number: usize,
+    ) -> bool {
+        self.replaced_during(number).into_iter().any(|kind| {
+            let mut operations = self.test.operations.iter();
+            let Some(operation) =
+                operations.position(|own| own.receiver == kind && own.consumes && own.arguments.is_empty())
+            else {
+                return false;
+            };
+            let (mut more, suffix) = (scenario.clone(), scenario.suffix());
+            let idle = Call {
+                operation,
+                arguments: Vec::new(),
+                is_omitted: true,
+            };
+            more.parts.insert(suffix, vec![idle]);
+            let end = vec![suffix + 1; scenario.parts[suffix].len()];
+            let order = [&order[..scenario.start_of(suffix)], &[suffix], &end].concat();
+            serial
+                .run(&more, &order, &[])
+                .is_some_and(|more| more.entries[number].outcome != run.entries[number].outcome)
+        })
     }
 
     /// The scenario without these calls, and without the calls on the guards that they would make.
@@ -226,15 +259,23 @@ impl Check<'_> {
     }
 
     /// Whether the call with this number has had the outcome that it has in a serial run.
-    fn is_alike(&self, (number, call): (usize, &Call), serial: &History, varying: &[usize]) -> bool {
+    fn is_same(&self, (number, call): (usize, &Call), serial: &History, varying: &[usize]) -> bool {
+        let is_uncompared = self.test.operations[call.operation].is_ignored || varying.contains(&call.operation);
         match (&self.history.entries[number].outcome, &serial.entries[number].outcome) {
-            (Outcome::Returned(own), Outcome::Returned(other)) => {
-                let is_uncompared =
-                    self.test.operations[call.operation].is_ignored || varying.contains(&call.operation);
-                own == other || is_uncompared || counts_more(own, other, self.replacements_during(number))
-            }
-            (own, other) => own == other,
+            (Outcome::Returned(_), Outcome::Returned(_)) if is_uncompared => true,
+            (own, other) => call.is_omitted || own == other,
         }
+    }
+
+    /// The same, or whether its result is right if it [counts handles](Check::counts_handles).
+    fn is_alike(&self, (number, call): (usize, &Call), serial: &History, varying: &[usize]) -> bool {
+        self.is_same((number, call), serial, varying)
+            || match (&self.history.entries[number].outcome, &serial.entries[number].outcome) {
+                (Outcome::Returned(own), Outcome::Returned(other)) => {
+                    counts_more(own, other, self.replaced_during(number).len() as u64)
+                }
+                _ => false,
+            }
     }
 
     /// The calls of a serial run up to the first with another result, if each has returned before the next began. Later calls cannot
@@ -248,8 +289,7 @@ impl Check<'_> {
     ) -> Option<usize> {
         let calls = Vec::from_iter(scenario.calls().map(|(_, call)| call));
         let is_alone = |number: &usize| serial.entries[*number].returned.is_some() && !serial.overlaps(*number);
-        let differs =
-            |number: usize| !calls[number].is_omitted && !self.is_alike((number, calls[number]), serial, varying);
+        let differs = |number: usize| !self.is_alike((number, calls[number]), serial, varying);
         let mut alone = orders::numbers(scenario, order).into_iter().take_while(is_alone);
         alone.position(differs).map(|at| at + 1)
     }
@@ -262,7 +302,7 @@ impl Check<'_> {
             .filter(|((_, call), _)| !call.is_omitted)
             .collect();
         let mut calls = scenario.calls().map(|(_, call)| call).enumerate();
-        let has_same_results = calls.all(|call| call.1.is_omitted || self.is_alike(call, serial, varying));
+        let has_same_results = calls.all(|call| self.is_alike(call, serial, varying));
         let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
         let keeps_order = || {
             made.iter().all(|(_, (a, serial_a))| {
@@ -294,7 +334,7 @@ fn counts_more(own: &str, other: &str, excess: u64) -> bool {
 
 /// Whether a result usually means "not now".
 pub fn is_failure(result: &str) -> bool {
-    let result = result.strip_prefix("Ok(").unwrap_or(result).trim_start_matches('(');
+    let result = result.strip_prefix("Ok(").unwrap_or(result);
     ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "nullptr"]
         .iter()
         .any(|start| result.starts_with(start))

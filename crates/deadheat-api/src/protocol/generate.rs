@@ -152,7 +152,7 @@ pub fn steps(calls: &[Call], test: &Description) -> usize {
     receivers.filter(|kind| !test.is_guard(*kind)).count()
 }
 
-/// The valid scenarios with a thread, a step, a call or half of the prefix less, with the first constructor, or with a thread's first
+/// The valid scenarios with a thread, a step, a call, or half or most of the prefix less, with the first constructor, or with a thread's first
 /// step in the prefix. Those that remove most come first.
 pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
     let mut all = Vec::from_iter((scenario.constructor > 0).then(|| Scenario {
@@ -175,9 +175,12 @@ pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
             }
         }
     }
-    let mut halved = scenario.clone();
-    halved.parts[0].drain(..scenario.parts[0].len() / 2);
-    all.extend((halved != *scenario && halved.is_valid(test) && !all.contains(&halved)).then_some(halved));
+    let prefix = &scenario.parts[0];
+    for kept in [&prefix[prefix.len() / 2..], &prefix[..prefix.len().min(1)]] {
+        let mut less = scenario.clone();
+        less.parts[0] = kept.to_vec();
+        all.extend((less != *scenario && less.is_valid(test) && !all.contains(&less)).then_some(less));
+    }
     all.extend((1..scenario.suffix()).filter_map(|part| with_step_in_prefix(scenario, part, test)));
     all.sort_by_key(|less| less.calls().count());
     all

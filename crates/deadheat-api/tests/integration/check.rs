@@ -4,6 +4,7 @@ use deadheat_api::protocol::check::{Check, SerialRuns, Verdict};
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::generate::{Generator, smaller};
 use deadheat_api::protocol::history::{History, Note, Outcome};
+use deadheat_api::protocol::orders;
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::collections::VecDeque;
 
@@ -170,39 +171,46 @@ fn orders_that_begin_with_a_wrong_result_are_not_run() {
 }
 
 #[test]
-fn a_count_may_include_both_handles_of_a_replacement() {
-    let text = "deadheat-api\t1\nkind\tshared\nkind\tcloneable\nop\ttx.send\t1\tkeeps\t-\nop\ttx.clone\t1\tkeeps\t1\n";
+fn only_a_count_of_handles_may_include_both_of_a_replacement() {
+    let text = "deadheat-api\t1\nkind\tshared\nkind\tcloneable\nop\ttx.send\t1\tkeeps\t-\nop\ttx.clone\t1\tkeeps\t1\n\
+        op\ttx.drop\t1\tconsumes\t-\n";
     let test = Description::parse(text).unwrap();
     let scenario = Scenario::parse("tx.send() | tx.clone()", &test).unwrap();
-    let history = |result: &str, times: [[u64; 2]; 2]| {
-        let mut history = History::new(2);
-        for (call, (result, [called, returned])) in (0..).zip([result, "()"].into_iter().zip(times)) {
-            history.add(Note::Call, call, "", called);
-            history.add(Note::Return, call, result, returned);
+    let history = |result: &str, times: &[[u64; 2]]| {
+        let mut history = History::new(times.len());
+        for (call, [called, returned]) in (0..).zip(times) {
+            history.add(Note::Call, call, "", *called);
+            history.add(Note::Return, call, if call == 0 { result } else { "()" }, *returned);
         }
         history
     };
-    let (before, after, during) = ([[0, 1], [2, 3]], [[2, 3], [0, 1]], [[1, 2], [0, 3]]);
-    let runs = SerialRuns::from([before, after, before].map(|times| history("Ok(2)", times)));
-    for (result, times, expected) in [
-        ("Ok(3)", during, Verdict::Allowed),
-        ("Ok(3)", after, Verdict::WrongResults),
-        ("Ok(4)", during, Verdict::WrongResults),
-        ("Ok(1)", during, Verdict::WrongResults),
-        ("Some(3)", during, Verdict::WrongResults),
+    let (after, during) = ([[2, 3], [0, 1]], [[1, 2], [0, 3]]);
+    for (is_count, result, times, expected) in [
+        (true, "Ok(3)", during, Verdict::Allowed),
+        (false, "Ok(3)", during, Verdict::WrongResults),
+        (true, "Ok(3)", after, Verdict::WrongResults),
+        (true, "Ok(4)", during, Verdict::WrongResults),
+        (true, "Ok(1)", during, Verdict::WrongResults),
+        (true, "Some(3)", during, Verdict::WrongResults),
     ] {
+        let mut serial = |scenario: &Scenario| {
+            let threads = scenario.threads().len();
+            let run = |order: Vec<usize>| {
+                let at = |part| 2 * order.iter().position(|own| *own == part).unwrap() as u64;
+                let times = Vec::from_iter((1..=threads).map(|part| [at(part), at(part) + 1]));
+                history(&format!("Ok({})", if is_count { threads } else { 2 }), &times)
+            };
+            let all = orders::all(scenario).into_iter().chain([orders::first(scenario)]);
+            Some(SerialRuns::from_iter(all.map(run)))
+        };
         let check = Check {
             excused: &[],
             test: &test,
             scenario: &scenario,
-            history: &history(result, times),
+            history: &history(result, &times),
             is_real_time: true,
         };
-        assert_eq!(
-            check.verdict(&mut |_: &Scenario| Some(runs.clone())),
-            expected,
-            "{result}"
-        );
+        assert_eq!(check.verdict(&mut serial), expected, "{result} {is_count}");
     }
 }
 

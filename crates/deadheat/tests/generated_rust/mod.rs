@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 const SOURCE: &str = include_str!("inputs/structures.rs");
 
 /// Each faulty test, and parts of its report.
-const FAULTS: [(&str, &[&str]); 10] = [
+const FAULTS: [(&str, &[&str]); 11] = [
     (
         "lost_update",
         &[
@@ -29,6 +29,7 @@ const FAULTS: [(&str, &[&str]); 10] = [
         "lost_before_a_drop",
         &["tx.drop()", "rx.try_recv() -> Err(\"Disconnected\")"],
     ),
+    ("end_of_a_block", &["more calls)", "-> 44"]),
     ("crashes_beside_a_waiter", &["harmful", "std::process::abort()"]),
     ("wakes_one_waiter", &["should have woken", "`.may_block(\"wait\")`"]),
 ];
@@ -202,6 +203,9 @@ fn each_bug_is_found(place: &Place) {
         !report.contains("calls `Test::run`"),
         "a step of the harness is shown: {report}"
     );
+    // Of the results that are only not atomic, the report shows one that no order gives.
+    let (_, report) = test("overtaken_push", "quick");
+    assert!(report.contains("\"push(1) | push(2), pop()\""), "{report}");
     let (status, report) = test("forbids_nesting", "quick");
     assert!(
         status == 0 && report.contains("while its thread holds a guard"),

@@ -1,11 +1,12 @@
 //! Candidates of a given size, and the suffix that observes a scenario's final state.
 
 use super::behaviour::Behaviours;
+use super::filling::{self, Ends};
 use super::pairs::Probe;
 use deadheat_api::protocol::description::{Description, Domain, Kind};
 use deadheat_api::protocol::generate::{Generator, steps};
 use deadheat_api::protocol::scenario::Scenario;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 const MAX_THREADS: usize = 4;
 const MAX_STEPS_PER_THREAD: usize = 4;
@@ -19,7 +20,8 @@ const SURVEY_PREFIXES: usize = 4;
 const ATTEMPTS: usize = 8;
 /// One of this many candidates with a prefix repeats its first step, to get near the end of a block or a capacity.
 const FILLED: usize = 4;
-const FILL_COUNTS: [usize; 10] = [2, 3, 4, 7, 8, 15, 16, 30, 31, 32];
+/// One of this many of those then takes all values but one out again, so that the other end of a queue is there too.
+const DRAINED: usize = 3;
 const SUFFIX_STEPS: usize = 3;
 /// The longest prefix after which all pairs of operations are tried in turn.
 const MAX_PAIR_PREFIX: usize = 2;
@@ -37,6 +39,23 @@ fn size_of(scenario: &Scenario, test: &Description) -> usize {
     scenario.parts.iter().map(|calls| steps(calls, test)).sum()
 }
 
+/// A pair of steps with a copy of one, in a third thread or beside the other. Two producers and a consumer are an example. Random
+/// scenarios rarely have this shape if a test has many operations.
+fn repetitions(pair: &Scenario) -> Vec<Scenario> {
+    let mut all = Vec::new();
+    for (copied, other) in [(1, 2), (2, 1)] {
+        let (step, mut three) = (&pair.parts[copied], pair.clone());
+        three.parts.insert(1, step.clone());
+        all.push(three);
+        for (part, at) in [(other, 0), (other, pair.parts[other].len()), (copied, 0)] {
+            let mut longer = pair.clone();
+            longer.parts[part].splice(at..at, step.iter().cloned());
+            all.push(longer);
+        }
+    }
+    all
+}
+
 #[derive(Debug)]
 pub(super) struct Candidates<'a> {
     test: &'a Description,
@@ -48,6 +67,9 @@ pub(super) struct Candidates<'a> {
     pairs: [Vec<(usize, [usize; 2])>; MAX_PAIR_PREFIX + 1],
     /// The scenarios of two threads in which one has waited for the other, each with the part of that thread.
     waits: Vec<(Scenario, usize)>,
+    /// The [repetitions](repetitions) that have yet to get their turn, by their sizes.
+    repeated: HashMap<usize, Vec<Scenario>>,
+    ends: Ends,
     pub behaviours: Behaviours,
 }
 
@@ -60,11 +82,13 @@ impl<'a> Candidates<'a> {
             parents: Vec::new(),
             pairs: Default::default(),
             waits: Vec::new(),
+            repeated: HashMap::new(),
+            ends: Ends::default(),
             behaviours: Behaviours::new(test),
         }
     }
 
-    /// Scenarios of one thread that show which operations have an effect.
+    /// Scenarios of one thread that show which operations have an effect, and where the structure grows.
     pub fn survey(&mut self) -> Vec<Scenario> {
         let test = self.test;
         let (mut changing, unknown): (Vec<usize>, Vec<usize>) = self
@@ -73,7 +97,7 @@ impl<'a> Candidates<'a> {
         // Those that take a value probably add it.
         changing.sort_by_key(|operation| test.operations[*operation].arguments.is_empty());
         let (mut all, prefixes) = (
-            Vec::new(),
+            filling::survey(test),
             changing.iter().take(SURVEY_PREFIXES).map(Some).chain([None]),
         );
         for (prefix, operation) in prefixes.flat_map(|prefix| unknown.iter().map(move |operation| (prefix, *operation)))
@@ -97,7 +121,7 @@ impl<'a> Candidates<'a> {
                 0 => self.next_pair(size),
                 1 => self.child(size),
                 _ if attempt % 2 == 0 => self.around_wait(size),
-                _ => None,
+                _ => self.next_repetition(size),
             };
             let scenario = scenario
                 .or_else(|| self.random(size))
@@ -163,6 +187,14 @@ impl<'a> Candidates<'a> {
         scenario.is_valid(test).then(|| self.colliding(scenario))
     }
 
+    /// One of the repetitions with the fewest calls.
+    fn next_repetition(&mut self, size: usize) -> Option<Scenario> {
+        let all = self.repeated.get_mut(&size)?;
+        let least = all.iter().map(|own| own.calls().count()).min()?;
+        let shortest = Vec::from_iter((0..all.len()).filter(|at| all[*at].calls().count() == least));
+        Some(all.swap_remove(shortest[self.generator.below(shortest.len())]))
+    }
+
     fn any_step(&mut self, fits: impl Fn(&Self, usize) -> bool) -> Option<usize> {
         let fitting = Vec::from_iter(self.steps().filter(|own| fits(self, *own)));
         fitting.get(self.generator.below(fitting.len())).copied()
@@ -170,6 +202,12 @@ impl<'a> Candidates<'a> {
 
     fn may_wait(&self, operation: usize) -> bool {
         self.behaviours.blocks(operation) || self.test.operations[operation].name.ends_with(".start")
+    }
+
+    fn may_take(&self, operation: usize) -> bool {
+        let own = &self.test.operations[operation];
+        let is_plain = own.arguments.is_empty() && own.produces.is_none() && !own.consumes;
+        is_plain && self.behaviours.has_effect(operation) && self.behaviours.has_several_results(operation)
     }
 
     /// Gives one key to the first call of the prefix and to all calls of the threads.
@@ -289,11 +327,17 @@ impl<'a> Candidates<'a> {
         else {
             return scenario;
         };
+        let counts = self.ends.counts(scenario.constructor, first.operation);
+        let count = counts[self.generator.below(counts.len())];
+        let mut calls = vec![first.clone(); count];
+        if count > MAX_STEPS_PER_THREAD
+            && self.generator.below(DRAINED) == 0
+            && let Some(taking) = self.any_step(Self::may_take)
+        {
+            calls.extend(vec![self.generator.step(taking); count - 1].concat());
+        }
         let mut filled = scenario.clone();
-        filled.parts[0].splice(
-            0..1,
-            vec![first.clone(); FILL_COUNTS[self.generator.below(FILL_COUNTS.len())]],
-        );
+        filled.parts[0].splice(0..1, calls);
         if filled.is_valid(self.test) { filled } else { scenario }
     }
 
@@ -305,6 +349,13 @@ impl<'a> Candidates<'a> {
 
     pub fn observe(&mut self, probe: &Probe) {
         self.behaviours.observe(probe, self.test);
+        self.ends.observe(probe);
+        let (test, pair) = (self.test, &probe.scenario);
+        let mut firsts = pair.threads().iter().filter_map(|calls| calls.first());
+        if probe.is_dependent_pair(test) && firsts.all(|call| self.behaviours.has_effect(call.operation)) {
+            let valid = repetitions(pair).into_iter().filter(|own| own.is_valid(test));
+            self.repeated.entry(size_of(pair, test) + 1).or_default().extend(valid);
+        }
         self.waits
             .extend(probe.waiter(self.test).map(|waiter| (probe.scenario.clone(), waiter)));
         for (operation, weight) in self.generator.weights.iter_mut().enumerate() {

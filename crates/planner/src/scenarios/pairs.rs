@@ -18,6 +18,8 @@ const SHAPES: u32 = 16;
 const OPERATIONS: u32 = 4;
 const PATHS: u32 = 2;
 const TRIPLE: u32 = 2;
+/// The weight of new shapes in `a | a, b`: two rivals and a call that sees their effects are the usual test of a structure.
+const RIVALS: u32 = 3 * SHAPES;
 /// The weight of a new way in which another thread changes the result of an operation, as from `Some` to `None`. Each operation has only
 /// a few of them, so even one that only observes gets its turn early.
 const CHANGE: u32 = 1 << 10;
@@ -43,6 +45,12 @@ pub struct Probe {
 }
 
 impl Probe {
+    /// Whether it has two threads of one step each, and a result depends on which runs first.
+    pub(super) fn is_dependent_pair(&self, test: &Description) -> bool {
+        let mut threads = self.scenario.threads().iter();
+        threads.all(|calls| steps(calls, test) == 1) && changes(self).next().is_some()
+    }
+
     /// If there are two threads, and the only step of one has waited in some of the runs but not in all, its part.
     pub(super) fn waiter(&self, test: &Description) -> Option<usize> {
         let scenario = Some(&self.scenario).filter(|scenario| scenario.threads().len() == 2)?;
@@ -253,8 +261,9 @@ pub(super) fn of(probe: &Probe, test: &Description, behaviours: &Behaviours) -> 
                 // Both calls may run while the third is preempted.
                 let sequence = (a.operation, next.operation);
                 let factor = factor.max(next.factor);
+                let has_rivals = calls.len() == 3 && a.operation == b.operation && a.operation != next.operation;
                 add(
-                    SHAPES / 4 * factor,
+                    if has_rivals { RIVALS } else { SHAPES / 4 } * factor,
                     vec![hash((a.shape, next.shape, b.shape))],
                     5,
                     &[a, next, b],

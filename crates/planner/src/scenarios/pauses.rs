@@ -3,15 +3,18 @@
 //! Many bugs need only this one preemption. The exhaustive search has those executions too, but may come to them late.
 
 use deadheat_model::ThreadId;
-use deadheat_model::execution::{Action, Log};
-use std::collections::{HashMap, HashSet};
+use deadheat_model::execution::{Action, Aim, Log};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// No access has this key, so the other threads do not stop.
+const NO_KEY: u32 = 0;
 
 /// The pauses of one search.
 #[derive(Debug, Default)]
 pub(super) struct Pauses {
-    /// Threads, each with the key of an access.
-    waiting: Vec<(ThreadId, u32)>,
-    keys: HashSet<u32>,
+    waiting: Vec<Aim>,
+    /// The keys of all pauses so far, with their orders of the other threads.
+    known: HashSet<(u32, Option<ThreadId>, Option<ThreadId>)>,
 }
 
 impl Pauses {
@@ -28,18 +31,57 @@ impl Pauses {
                 .or_default()
                 .insert((event.thread, access.written.is_some()));
         }
+        let threads = BTreeSet::from_iter(users.values().flatten().map(|(thread, _)| *thread));
+        let wake_ups = wake_ups(log);
         for (event, access) in accesses {
             let conflicts =
                 |(thread, writes): &(ThreadId, bool)| *thread != event.thread && (*writes || access.written.is_some());
-            if users[&access.location].iter().any(conflicts) && self.keys.insert(event.key) {
-                self.waiting.push((event.thread, event.key));
+            if !users[&access.location].iter().any(conflicts) {
+                continue;
+            }
+            let others = threads.iter().copied().filter(|other| *other != event.thread);
+            // A thread that runs first and ends would leave nothing to run in the pause, unless there is a third.
+            let before = others
+                .clone()
+                .filter(|other| threads.len() > 2 || wake_ups.contains(&(event.thread, *other)));
+            let orders = [(None, None)]
+                .into_iter()
+                .chain(others.skip(1).map(|other| (None, Some(other))))
+                .chain(before.map(|other| (Some(other), None)));
+            for (before, during) in orders.filter(|(before, during)| self.known.insert((event.key, *before, *during))) {
+                self.waiting.push(Aim {
+                    before,
+                    during,
+                    ..Aim::new(event.thread, event.key, NO_KEY)
+                });
             }
         }
     }
 
-    /// Takes the pause whose key has the least count.
-    pub fn take(&mut self, count: impl Fn(u32) -> u32) -> Option<(ThreadId, u32)> {
-        let next = (0..self.waiting.len()).min_by_key(|at| count(self.waiting[*at].1))?;
+    /// Takes a pause with the default order.
+    pub fn take_default(&mut self) -> Option<Aim> {
+        Some(self.waiting.remove(self.waiting.iter().position(has_default_order)?))
+    }
+
+    /// Takes the pause with the least count, and among those one with the default order.
+    pub fn take(&mut self, count: impl Fn(&Aim) -> u32) -> Option<Aim> {
+        let rank = |aim: &Aim| (count(aim), !has_default_order(aim));
+        let next = (0..self.waiting.len()).min_by_key(|at| rank(&self.waiting[*at]))?;
         Some(self.waiting.remove(next))
     }
+}
+
+fn has_default_order(aim: &Aim) -> bool {
+    aim.before.or(aim.during).is_none()
+}
+
+/// The threads that have ended a wait, each with the waiter.
+fn wake_ups(log: &Log) -> HashSet<(ThreadId, ThreadId)> {
+    let wakers = log.events.iter().flat_map(|event| match &event.action {
+        Action::After(sources) => sources.iter().map(|source| (*source, event.thread)).collect(),
+        _ => Vec::new(),
+    });
+    wakers
+        .filter_map(|(source, waiter)| Some((log.events.get(source as usize)?.thread, waiter)))
+        .collect()
 }

@@ -11,7 +11,7 @@ use deadheat_api::protocol::history::History;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_dpor::{Bounds, Expansion, Explorer, Job, Lessons};
 use deadheat_model::cost::Cost;
-use deadheat_model::execution::{Action, Log};
+use deadheat_model::execution::{Action, Aim, Log};
 use deadheat_wire::plan::Policy;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -22,6 +22,9 @@ const MAX_FACTOR: u64 = 4;
 
 /// A search with at most this many executions makes no other runs.
 const FEW_EXECUTIONS: u64 = 12;
+
+/// A scenario with at most this many concurrent calls gets a paused run for each of its conflicting accesses.
+const SMALL_CALLS: usize = 3;
 
 /// It also ends when it has cost this much for each run of its patience, so that costly runs do not keep other scenarios waiting.
 const COST_PER_RUN: Cost = 25_000;
@@ -34,7 +37,7 @@ pub struct Known {
     seen: HashSet<u64>,
     /// A hash of the statement of each key.
     statements: HashMap<u32, u64>,
-    /// How often a thread was paused before each statement.
+    /// How often a thread was paused before each statement, for each kind of order of the other threads.
     pauses: HashMap<u64, u32>,
 }
 
@@ -141,8 +144,14 @@ impl<'a> ScenarioSearch<'a> {
         let has_patience = self.runs - self.last_news < self.patience && self.runs / MAX_FACTOR < self.patience;
         let has_all = progress.is_finished && progress.diverged == 0 && progress.obstacle.is_none();
         let is_spent = self.runs >= self.max_runs || self.result.cost >= self.patience * COST_PER_RUN;
-        if has_all || is_spent || !will_finish && !has_patience {
+        if has_all || is_spent {
             return None;
+        }
+        if !will_finish && !has_patience {
+            let is_small = self.scenario.threads().iter().flatten().count() <= SMALL_CALLS;
+            let aim = self.pauses.take_default().filter(|_| is_small)?;
+            self.is_paused = true;
+            return Some(ScenarioRun::Execute(self.explorer.job_with(aim)));
         }
         self.is_paused = false;
         let mut scripted = match self.runs % 8 {
@@ -163,17 +172,14 @@ impl<'a> ScenarioSearch<'a> {
     /// The pause before the statement that has had the fewest in this test.
     fn paused_job(&mut self) -> Option<Job> {
         let (mut pauses, known) = (std::mem::take(&mut self.pauses), [self.known, &self.result.news]);
-        let next = pauses.take(|key| {
-            known
-                .iter()
-                .filter_map(|known| known.pauses.get(&self.statement(key)))
-                .sum()
-        });
+        let kind = |aim: &Aim| pairs::hash((self.statement(aim.write), aim.before.is_some(), aim.during.is_some()));
+        let next = pauses.take(|aim| known.iter().filter_map(|known| known.pauses.get(&kind(aim))).sum());
+        let next = next.map(|aim| (kind(&aim), aim));
         self.pauses = pauses;
-        let (thread, key) = next?;
-        *self.result.news.pauses.entry(self.statement(key)).or_default() += 1;
+        let (kind, aim) = next?;
+        *self.result.news.pauses.entry(kind).or_default() += 1;
         self.is_paused = true;
-        Some(self.explorer.paused_job(thread, key))
+        Some(self.explorer.job_with(aim))
     }
 
     /// Takes in hashes of the statements of new keys.

@@ -1,12 +1,12 @@
 //! What a run of a scenario has shown that a hunt may prove.
 
-use crate::findings::scenario::{blame, not_atomic, violation};
+use crate::findings::scenario::{blame, is_plainly_wrong, not_atomic, violation};
 use crate::predict::detection::Detection;
 use crate::program::site_index::SiteIndex;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::{BadEnd, Executed, Outcome, Run, Stage};
 use deadheat_model::{MisuseKind, SiteId};
-use deadheat_planner::scenarios::Probe;
+use deadheat_planner::scenarios::{Probe, has_calls_of};
 use deadheat_report::scenario::Violation;
 use deadheat_wire::plan::Plan;
 use std::mem::discriminant;
@@ -18,8 +18,8 @@ pub(super) enum Sign {
     Race([SiteId; 2]),
     /// A violation, and the operations to which it is attributed.
     Violation(Violation, Vec<String>),
-    /// Results of these operations that are only not atomic.
-    NotAtomic(Vec<String>),
+    /// Results of these operations that are only not atomic, and whether they are [plainly wrong](is_plainly_wrong).
+    NotAtomic(Vec<String>, bool),
     Failure(BadEnd),
     Misuse(MisuseKind),
     /// An access to a freed block, at this address of the code.
@@ -78,20 +78,15 @@ impl Lead {
     }
 }
 
-/// Whether a scenario makes all the concurrent calls of another.
-pub(super) fn has_calls_of(scenario: &Scenario, other: &Scenario) -> bool {
-    let count = |of: &Scenario, operation| {
-        let calls = of.threads().iter().flatten();
-        calls.filter(|call| call.operation == operation).count()
-    };
-    let mut calls = other.threads().iter().flatten();
-    calls.all(|call| count(scenario, call.operation) >= count(other, call.operation))
-}
-
 impl Sign {
     /// Whether it is only a result that is not atomic.
     pub fn is_minor(&self) -> bool {
-        matches!(self, Sign::NotAtomic(_))
+        matches!(self, Sign::NotAtomic(..))
+    }
+
+    /// Whether it is such a result, and [plainly wrong](is_plainly_wrong).
+    pub fn is_plain(&self) -> bool {
+        matches!(self, Sign::NotAtomic(_, true))
     }
 
     /// Those of the runs under one schedule. A race comes before the failure that it may have caused.
@@ -109,7 +104,10 @@ impl Sign {
             Some((violation, executed)) => {
                 let operations = (violation != Violation::Leak).then(|| not_atomic(stage, &executed));
                 signs.push(match operations.flatten() {
-                    Some(operations) => Sign::NotAtomic(operations),
+                    Some(operations) => {
+                        let is_plain = is_plainly_wrong(stage, &executed, &operations);
+                        Sign::NotAtomic(operations, is_plain)
+                    }
                     None => Sign::Violation(violation, blame(stage, &executed, violation).0),
                 })
             }
@@ -146,7 +144,7 @@ impl Sign {
         match (self, other) {
             (Sign::Race(a), Sign::Race(b)) => a == b,
             (Sign::Violation(a, own), Sign::Violation(b, others)) => (a, own) == (b, others),
-            (Sign::NotAtomic(own), Sign::NotAtomic(others)) => others.iter().any(|other| own.contains(other)),
+            (Sign::NotAtomic(own, _), Sign::NotAtomic(others, _)) => others.iter().any(|other| own.contains(other)),
             (Sign::Failure(a), Sign::Failure(b)) => a.same(b),
             (Sign::Misuse(a), Sign::Misuse(b)) => a == b,
             (Sign::SerialPanic(a), Sign::SerialPanic(b)) => a == b,
@@ -159,7 +157,7 @@ impl Sign {
     pub fn stands_for(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,
-            (Sign::NotAtomic(own), Sign::NotAtomic(others)) => own == others,
+            (Sign::NotAtomic(own, a), Sign::NotAtomic(others, b)) => own == others && a >= b,
             _ => self.is_same(other),
         }
     }

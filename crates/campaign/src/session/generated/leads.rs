@@ -3,8 +3,9 @@
 //! One bug shows in many scenarios, and following each would use up the search. A sign of the same kind as a finding therefore
 //! waits for its turn. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
 
-use super::lead::{Lead, Sign, Urgency, has_calls_of};
+use super::lead::{Lead, Sign, Urgency};
 use deadheat_api::protocol::scenario::Scenario;
+use deadheat_planner::scenarios::has_calls_of;
 
 /// The leads of one test.
 #[derive(Debug, Default)]
@@ -13,7 +14,7 @@ pub(super) struct Leads {
     dismissed: Vec<(Sign, Scenario)>,
     /// The shrunk leads that were proven.
     proven: Vec<Lead>,
-    /// The smallest lead of each sign that waits.
+    /// The plainest and smallest lead of each sign that waits.
     deferred: Vec<Lead>,
     /// The leads of probes.
     probed: Vec<Lead>,
@@ -31,7 +32,7 @@ impl Leads {
         let has_resemblance = self.proven.iter().any(|lead| lead.resembles(sign, scenario));
         match sign {
             _ if self.is_dismissed(sign, scenario) => Urgency::Known,
-            Sign::Violation(..) | Sign::NotAtomic(_) if has_resemblance => Urgency::Assumed,
+            Sign::Violation(..) | Sign::NotAtomic(..) if has_resemblance => Urgency::Assumed,
             _ if self.dismissed.iter().any(|(other, _)| other.is_same(sign)) => Urgency::Later,
             _ if self.proven_like(sign) > 0 || sign.is_minor() => Urgency::Later,
             _ => Urgency::Now,
@@ -78,9 +79,9 @@ impl Leads {
     }
 
     pub fn defer(&mut self, lead: &Lead) {
-        let size = |lead: &Lead| lead.scenario.calls().count();
+        let rank = |lead: &Lead| (!lead.sign.is_plain(), lead.scenario.calls().count());
         match self.deferred.iter_mut().find(|known| known.sign.is_same(&lead.sign)) {
-            Some(known) if size(lead) < size(known) => *known = lead.clone(),
+            Some(known) if rank(lead) < rank(known) => *known = lead.clone(),
             Some(_) => {}
             None => self.deferred.push(lead.clone()),
         }

@@ -18,7 +18,6 @@ use deadheat_planner::{Cost, Schedule};
 use deadheat_report::words;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Plan, Policy};
-use std::collections::HashMap;
 
 /// What one serial order is taken to cost.
 const ORDER_COST: Cost = 400;
@@ -72,7 +71,11 @@ impl Search {
             };
             match urgency(sign) {
                 Urgency::Now => _ = self.lead.get_or_insert_with(lead),
-                Urgency::Later if self.deferred.iter().any(|known| known.sign.is_same(sign)) => {}
+                Urgency::Later
+                    if self
+                        .deferred
+                        .iter()
+                        .any(|known| known.sign.is_same(sign) && known.sign.is_plain() >= sign.is_plain()) => {}
                 Urgency::Later => self.deferred.push(lead()),
                 Urgency::Assumed => self.has_assumed = true,
                 Urgency::Known => {}
@@ -199,7 +202,7 @@ impl Searcher<'_> {
             spurious: options.max_spurious,
         };
         let mut search = ScenarioSearch::new(scenario, self.known, bounds, policies, patience);
-        let (scripted_plan, mut roles) = (scripted::plan(usual.clone(), options.memory_model), HashMap::new());
+        let scripted_plan = scripted::plan(usual.clone(), options.memory_model);
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
@@ -251,9 +254,10 @@ impl Searcher<'_> {
                 Some(ScenarioRun::Execute(job)) => {
                     let (detection, mut expansion) = scripted::run(stage.executor(), &scripted_plan, &job, &examined)?;
                     let signs = Sign::of(stage, self.sites, &detection);
-                    expansion.roles = scripted::new_roles(&detection.first, self.sites, &mut roles);
+                    let keys = scripted::new_roles_and_statements(&detection.first, self.sites);
+                    expansion.roles = keys.iter().map(|(key, (role, _))| (*key, *role)).collect();
                     expansion.has_failed = signs.iter().any(|sign| !sign.is_minor()) || detection.was_stopped();
-                    search.add_statements(scripted::new_statements(&detection.first, self.sites));
+                    search.add_statements(keys.iter().map(|(key, (_, statement))| (*key, *statement)).collect());
                     search.expand(&job, &expansion, detection.first.records.log.as_ref());
                     (detection, Some(signs))
                 }

@@ -407,3 +407,49 @@ fn crashes_beside_a_waiter() {
         })
         .run();
 }
+
+/// A push claims a slot and then fills it, so a pop can miss a later push that has finished.
+#[test]
+fn overtaken_push() {
+    Test::new(|| {
+        (
+            AtomicU8::new(0),
+            [const { Mutex::new(None::<Payload>) }; 128],
+            Mutex::new(0),
+        )
+    })
+    .op_with("push", |(tail, slots, _), item: Payload| {
+        *slots[usize::from(tail.fetch_add(1, SeqCst))].lock().unwrap() = Some(item);
+    })
+    .op("pop", |(_, slots, head)| {
+        let mut head = head.lock().unwrap();
+        let item = slots[*head].lock().unwrap().take();
+        *head += usize::from(item.is_some());
+        item
+    })
+    .run();
+}
+
+/// The push that fills a block of 44 values releases the lock before it has stored its value. A spare slot is made as old crates do.
+#[test]
+#[allow(invalid_value)]
+fn end_of_a_block() {
+    Test::new(|| {
+        // SAFETY: the slot is never used.
+        std::mem::forget(unsafe { std::mem::zeroed::<Payload>() });
+        Mutex::new((0, VecDeque::new()))
+    })
+    .op_with("push", |queue, item: Payload| {
+        let mut state = queue.lock().unwrap();
+        state.0 += 1;
+        let count = state.0;
+        if count == 44 {
+            drop(state);
+            state = queue.lock().unwrap();
+        }
+        state.1.push_back(item);
+        count
+    })
+    .op("pop_newest", |queue| queue.lock().unwrap().1.pop_back())
+    .run();
+}
