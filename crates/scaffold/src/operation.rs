@@ -354,10 +354,21 @@ impl Writer<'_> {
             Receiver::Owned if self.awaited(function).is_some() && has_borrowing_variant(owner, function) => {
                 "its future also drops the handle, which is a second step"
             }
+            _ if owner.role != Role::Guard && self.loses_guard(function) => {
+                "its guard cannot be kept, and the release is a second step"
+            }
             _ if is_tuning => "it concerns memory or configuration",
             _ if takes_items && is_iterator() => "its iterator takes items in several steps",
             _ => return None,
         })
+    }
+
+    /// Whether the method gives a guard for its receiver, or an iterator of permits. An operation can keep neither.
+    fn loses_guard(&self, function: &Function) -> bool {
+        let output = self.awaited(function).unwrap_or_else(|| function.output.clone());
+        let held = guard::acquisition(&output).held;
+        is_guard(held) && function.receiver() == Some(Receiver::Owned)
+            || iterator_item(self.catalog, held).is_some_and(|item| item.name().ends_with("Permit"))
     }
 
     /// Whether the method makes an independent object with methods of its own, as `subscribe` does.

@@ -205,6 +205,8 @@ fn each_constructor_and_method_is_called_or_named() {
             r#".constructor("unbounded_async", structures::unbounded_async)"#,
             "// Left out, as this constructor gives another type: bounded",
             "// Left out, as the timer of its future may need a runtime: send_timeout",
+            "// Left out, as its guard cannot be kept, and the release is a second step: reserve_owned,",
+            "//     reserve_many",
             r#".future("closed", |receiver| receiver.closed())"#,
             "// Left out, as its future also drops the handle, which is a second step: into_closed",
             "receiver.recv_timeout(TIMEOUT)",
