@@ -50,7 +50,7 @@ pub fn of(log: &Log) -> Vec<(bool, Aim)> {
     for location in locations.values() {
         for &(writer, write) in &location.intermediate {
             for &(_, read, is_load) in location.reads.iter().filter(|(reader, ..)| *reader != writer) {
-                add(&mut aims, (is_load, Aim::new(writer, write, read)));
+                add(&mut aims, (is_load, Aim { writer, write, read }));
             }
         }
     }

@@ -236,23 +236,15 @@ pub struct Aim {
     pub write: u32,
     /// The access.
     pub read: u32,
+}
+
+/// The order of the other threads in a run with an [`Aim`]. The default is ascending.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct AimOrder {
     /// This thread runs before the writer, as far as it can.
     pub before: Option<ThreadId>,
     /// This thread is the first to run while the writer is paused.
     pub during: Option<ThreadId>,
-}
-
-impl Aim {
-    /// One in which the other threads have their default order.
-    pub fn new(writer: ThreadId, write: u32, read: u32) -> Aim {
-        Aim {
-            writer,
-            write,
-            read,
-            before: None,
-            during: None,
-        }
-    }
 }
 
 /// What a run is to do. After the steps, each access is made on the newest value and each choice is the usual one.

@@ -19,7 +19,7 @@ use crate::sched::state::scheduler;
 use crate::site::Site;
 use crate::thread::{Thread, table};
 use core::cell::Cell;
-use deadheat_model::execution::{Action, Cut, Obstacle, Script, Timing};
+use deadheat_model::execution::{Action, AimOrder, Cut, Obstacle, Script, Timing};
 use deadheat_model::{MemoryOrder, Operation, SiteKind, ThreadId};
 use deadheat_schedule::Question;
 use deadheat_wire::record::{EndKind, Record};
@@ -31,8 +31,8 @@ static STATE: Held<Option<State>> = Held::new(None);
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The start-up is over.
-pub fn start(script: &'static Script) {
-    *STATE.borrow_mut() = Some(State::new(script));
+pub fn start(script: &'static Script, aim_order: AimOrder) {
+    *STATE.borrow_mut() = Some(State::new(script, aim_order));
     IS_ON.set(true);
     scheduler().is_scripted.set(true);
     scheduler().watch_every_point();

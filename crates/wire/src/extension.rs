@@ -5,7 +5,7 @@
 
 use crate::plan::Plan;
 use crate::weak::Weak;
-use deadheat_model::execution::Script;
+use deadheat_model::execution::{AimOrder, Script};
 use serde::{Deserialize, Serialize};
 
 /// See the module.
@@ -56,6 +56,8 @@ pub struct Third {
     pub atomic_region: Option<AtomicRegion>,
     /// A run that is directed at a race may postpone a thread for this many scheduling points, until that was in vain once.
     pub first_patience: u64,
+    /// It applies if the script has an aim.
+    pub aim_order: AimOrder,
 }
 
 /// What a thread does from one operation to another. Each is named by a [key](crate::weak::AtomicOperation::keys) of its stack.

@@ -59,6 +59,7 @@ pub fn run(
         choices(&detection.first),
     );
     detection.plan.extension.second.script = None;
+    detection.plan.extension.third.aim_order = Default::default();
     detection
         .plan
         .extension

@@ -3,18 +3,21 @@
 //! Many bugs need only this one preemption. The exhaustive search has those executions too, but may come to them late.
 
 use deadheat_model::ThreadId;
-use deadheat_model::execution::{Action, Aim, Log};
+use deadheat_model::execution::{Action, Aim, AimOrder, Log};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// No access has this key, so the other threads do not stop.
 const NO_KEY: u32 = 0;
 
+/// A thread and its access, and the order of the other threads.
+pub(super) type Pause = (Aim, AimOrder);
+
 /// The pauses of one search.
 #[derive(Debug, Default)]
 pub(super) struct Pauses {
-    waiting: Vec<Aim>,
+    waiting: Vec<Pause>,
     /// The keys of all pauses so far, with their orders of the other threads.
-    known: HashSet<(u32, Option<ThreadId>, Option<ThreadId>)>,
+    known: HashSet<(u32, AimOrder)>,
 }
 
 impl Pauses {
@@ -48,31 +51,32 @@ impl Pauses {
                 .into_iter()
                 .chain(others.skip(1).map(|other| (None, Some(other))))
                 .chain(before.map(|other| (Some(other), None)));
-            for (before, during) in orders.filter(|(before, during)| self.known.insert((event.key, *before, *during))) {
-                self.waiting.push(Aim {
-                    before,
-                    during,
-                    ..Aim::new(event.thread, event.key, NO_KEY)
-                });
-            }
+            let aim = Aim {
+                writer: event.thread,
+                write: event.key,
+                read: NO_KEY,
+            };
+            let orders = orders.map(|(before, during)| AimOrder { before, during });
+            let new = orders.filter(|order| self.known.insert((event.key, *order)));
+            self.waiting.extend(new.map(|order| (aim, order)));
         }
     }
 
     /// Takes a pause with the default order.
-    pub fn take_default(&mut self) -> Option<Aim> {
+    pub fn take_default(&mut self) -> Option<Pause> {
         Some(self.waiting.remove(self.waiting.iter().position(has_default_order)?))
     }
 
     /// Takes the pause with the least count, and among those one with the default order.
-    pub fn take(&mut self, count: impl Fn(&Aim) -> u32) -> Option<Aim> {
-        let rank = |aim: &Aim| (count(aim), !has_default_order(aim));
+    pub fn take(&mut self, count: impl Fn(&Pause) -> u32) -> Option<Pause> {
+        let rank = |pause: &Pause| (count(pause), !has_default_order(pause));
         let next = (0..self.waiting.len()).min_by_key(|at| rank(&self.waiting[*at]))?;
         Some(self.waiting.remove(next))
     }
 }
 
-fn has_default_order(aim: &Aim) -> bool {
-    aim.before.or(aim.during).is_none()
+fn has_default_order((_, order): &Pause) -> bool {
+    *order == AimOrder::default()
 }
 
 /// The threads that have ended a wait, each with the waiter.

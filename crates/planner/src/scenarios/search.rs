@@ -5,13 +5,13 @@
 //! An edge joins two statements, so operations that share their code also share their edges.
 
 use super::pairs;
-use super::pauses::Pauses;
+use super::pauses::{Pause, Pauses};
 use crate::policies::Policies;
 use deadheat_api::protocol::history::History;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_dpor::{Bounds, Expansion, Explorer, Job, Lessons};
 use deadheat_model::cost::Cost;
-use deadheat_model::execution::{Action, Aim, Log};
+use deadheat_model::execution::{Action, AimOrder, Log};
 use deadheat_wire::plan::Policy;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -82,7 +82,7 @@ pub enum Patience {
 #[derive(Clone, Debug)]
 pub enum ScenarioRun {
     /// It follows a script.
-    Execute(Job),
+    Execute(Job, AimOrder),
     /// It has a random schedule.
     Random(Policy),
 }
@@ -149,37 +149,49 @@ impl<'a> ScenarioSearch<'a> {
         }
         if !will_finish && !has_patience {
             let is_small = self.scenario.threads().iter().flatten().count() <= SMALL_CALLS;
-            let aim = self.pauses.take_default().filter(|_| is_small)?;
+            let (aim, order) = self.pauses.take_default().filter(|_| is_small)?;
             self.is_paused = true;
-            return Some(ScenarioRun::Execute(self.explorer.job_with(aim)));
+            return Some(ScenarioRun::Execute(self.explorer.job_with(aim), order));
         }
         self.is_paused = false;
+        let execute = |job| ScenarioRun::Execute(job, AimOrder::default());
         let mut scripted = match self.runs % 8 {
             _ if progress.is_finished || will_finish && progress.estimate <= FEW_EXECUTIONS => None,
-            1 | 5 => self.explorer.aimed_jobs(1).pop().or_else(|| self.paused_job()),
+            1 | 5 => self
+                .explorer
+                .aimed_jobs(1)
+                .pop()
+                .map(execute)
+                .or_else(|| self.paused_job()),
             3 => self.paused_job(),
             _ => None,
         };
         if scripted.is_none() && (will_finish || self.runs.is_multiple_of(2)) {
-            scripted = self.explorer.jobs().into_iter().next();
+            scripted = self.explorer.jobs().into_iter().next().map(execute);
         }
-        Some(scripted.map(ScenarioRun::Execute).unwrap_or_else(|| {
+        Some(scripted.unwrap_or_else(|| {
             self.random_runs += 1;
             ScenarioRun::Random(self.policies.undirected(self.random_runs))
         }))
     }
 
     /// The pause before the statement that has had the fewest in this test.
-    fn paused_job(&mut self) -> Option<Job> {
+    fn paused_job(&mut self) -> Option<ScenarioRun> {
         let (mut pauses, known) = (std::mem::take(&mut self.pauses), [self.known, &self.result.news]);
-        let kind = |aim: &Aim| pairs::hash((self.statement(aim.write), aim.before.is_some(), aim.during.is_some()));
-        let next = pauses.take(|aim| known.iter().filter_map(|known| known.pauses.get(&kind(aim))).sum());
-        let next = next.map(|aim| (kind(&aim), aim));
+        let kind = |(aim, order): &Pause| {
+            pairs::hash((
+                self.statement(aim.write),
+                order.before.is_some(),
+                order.during.is_some(),
+            ))
+        };
+        let next = pauses.take(|pause| known.iter().filter_map(|known| known.pauses.get(&kind(pause))).sum());
+        let next = next.map(|pause| (kind(&pause), pause));
         self.pauses = pauses;
-        let (kind, aim) = next?;
+        let (kind, (aim, order)) = next?;
         *self.result.news.pauses.entry(kind).or_default() += 1;
         self.is_paused = true;
-        Some(self.explorer.job_with(aim))
+        Some(ScenarioRun::Execute(self.explorer.job_with(aim), order))
     }
 
     /// Takes in hashes of the statements of new keys.

@@ -67,5 +67,10 @@ pub fn end() {
     state::scheduler().trail.record_switches(plan.record_schedule);
     state::scheduler().stalls.restrict(&plan.extension);
     observe::start_up_ended(plan);
-    plan.extension.second.script.iter().for_each(crate::systematic::start);
+    let aim_order = plan.extension.third.aim_order;
+    plan.extension
+        .second
+        .script
+        .iter()
+        .for_each(|script| crate::systematic::start(script, aim_order));
 }

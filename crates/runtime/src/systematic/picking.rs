@@ -7,7 +7,7 @@ use crate::sched::state::scheduler;
 use crate::thread::wait::Wait;
 use crate::thread::{Thread, table};
 use alloc::vec;
-use deadheat_model::execution::{Action, Aim, Cut, Obstacle, Timing};
+use deadheat_model::execution::{Action, Cut, Obstacle, Timing};
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::{Cause, Enabled, Question};
 
@@ -152,10 +152,10 @@ impl State {
         let aim = self.aim?;
         let with_event =
             |first: Option<(Priority, ThreadId)>| Some(first.filter(|first| first.0 == Priority::Event)?.1);
-        if let Some(before) = aim.before {
+        if let Some(before) = self.aim_order.before {
             // The main thread may have yet to create it.
             match with_event(self.first(q, |thread| thread == before || thread == ThreadId::MAIN)) {
-                None => self.aim = Some(Aim { before: None, ..aim }),
+                None => self.aim_order.before = None,
                 next => return next,
             }
         }
@@ -168,7 +168,8 @@ impl State {
             .map(|entry| entry.thread)
             .filter(|thread| *thread != aim.writer);
         self.reader = others.find(|thread| self.next_address(*thread, aim.read) == Some(address));
-        let other = with_event(self.first(q, |thread| Some(thread) == aim.during))
+        let during = self.aim_order.during;
+        let other = with_event(self.first(q, |thread| Some(thread) == during))
             .or_else(|| with_event(self.first(q, |thread| thread != aim.writer)))
             .filter(|_| self.reader.is_none());
         other.or_else(|| self.aim.take().map(|aim| aim.writer))

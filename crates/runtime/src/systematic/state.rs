@@ -7,7 +7,7 @@ use crate::memory::stacks;
 use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
 use deadheat_model::execution::{
-    Action, Aim, Cut, Event, Log, NewKey, Obstacle, Operation, Primitive, Role, Script, Timing,
+    Action, Aim, AimOrder, Cut, Event, Log, NewKey, Obstacle, Operation, Primitive, Role, Script, Timing,
 };
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
@@ -154,10 +154,11 @@ pub struct State {
     /// The script's aim until its write is made, and then the thread of its access.
     pub aim: Option<Aim>,
     pub reader: Option<ThreadId>,
+    pub aim_order: AimOrder,
 }
 
 impl State {
-    pub fn new(script: &'static Script) -> State {
+    pub fn new(script: &'static Script, aim_order: AimOrder) -> State {
         let mut state = State {
             script,
             log: Log::default(),
@@ -172,6 +173,7 @@ impl State {
             is_answered: false,
             aim: script.aim,
             reader: None,
+            aim_order,
         };
         state.log.events.reserve(2 * script.steps.len());
         (0..)

@@ -202,7 +202,7 @@ impl Searcher<'_> {
             spurious: options.max_spurious,
         };
         let mut search = ScenarioSearch::new(scenario, self.known, bounds, policies, patience);
-        let scripted_plan = scripted::plan(usual.clone(), options.memory_model);
+        let mut scripted_plan = scripted::plan(usual.clone(), options.memory_model);
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
@@ -251,7 +251,8 @@ impl Searcher<'_> {
                     )?,
                     None,
                 ),
-                Some(ScenarioRun::Execute(job)) => {
+                Some(ScenarioRun::Execute(job, order)) => {
+                    scripted_plan.extension.third.aim_order = order;
                     let (detection, mut expansion) = scripted::run(stage.executor(), &scripted_plan, &job, &examined)?;
                     let signs = Sign::of(stage, self.sites, &detection);
                     let keys = scripted::new_roles_and_statements(&detection.first, self.sites);
