@@ -138,6 +138,9 @@ pub struct Scenarios {
     /// The most guards and futures that one thread had at once.
     #[serde(default)]
     pub max_guards: u32,
+    /// The most different keys of one. Every argument that is not a unique payload counts as a key.
+    #[serde(default)]
+    pub max_keys: u32,
 }
 
 impl Scenarios {
@@ -150,6 +153,7 @@ impl Scenarios {
             max_calls: self.max_calls.max(other.max_calls),
             passed_over: self.passed_over + other.passed_over,
             max_guards: self.max_guards.max(other.max_guards),
+            max_keys: self.max_keys.max(other.max_keys),
         }
     }
 
@@ -158,14 +162,15 @@ impl Scenarios {
         if self.tried == 0 {
             return "no scenario".into();
         }
-        let (threads, calls) = (
+        let keys = (self.max_keys > 0).then(|| count(self.max_keys.into(), "key"));
+        let guards = (self.max_guards > 0).then(|| format!("{} per thread", count(self.max_guards.into(), "guard")));
+        let mut bounds = vec![
             count(self.max_threads.into(), "thread"),
             count(self.max_calls.into(), "concurrent call"),
-        );
-        let bounds = match self.max_guards {
-            0 => format!("{threads} and {calls}"),
-            guards => format!("{threads}, {calls} and {} per thread", count(guards.into(), "guard")),
-        };
+        ];
+        bounds.extend(keys.into_iter().chain(guards));
+        let last = bounds.pop().unwrap_or_default();
+        let bounds = format!("{} and {last}", bounds.join(", "));
         format!(
             "{} of up to {bounds}, {} of them exhaustively",
             count(self.tried.into(), "scenario"),

@@ -253,7 +253,9 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
             "let the test's own check judge every run (hunt --check, or --whole-scripts for CTest and Meson)"
         }
         Remaining::ScenariosAfterFinding => "fix or exempt the finding, and run the test again",
-        Remaining::FailingScenarios { .. } => "correct the operation that the notes name",
+        Remaining::FailingScenarios { .. } => {
+            "see the notes: either an operation of the test is wrong, or the structure fails in one thread"
+        }
         Remaining::UnprovenScenarios { .. } => "run the test again with another --seed",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",

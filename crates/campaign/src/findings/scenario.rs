@@ -39,8 +39,10 @@ fn beginning(result: &str) -> &str {
 }
 
 /// Whether a result, or the first part of a tuple, usually means "not now". This only decides how a violation is reported.
-fn may_be_failure(result: &str) -> bool {
-    is_failure(result.trim_start_matches('('))
+fn may_be_failure(arguments: &[Domain], result: &str) -> bool {
+    // An operation that takes a payload returns the value that it has replaced or refused, so `None` is its success.
+    let has_added = result == "None" && arguments.contains(&Domain::Unique);
+    !has_added && is_failure(result.trim_start_matches('('))
 }
 
 /// The name under which an operation is exempted. The polls of a future follow its rules.
@@ -66,7 +68,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
             continue;
         };
         let (operation, result) = (rule_name(test, own).to_owned(), beginning(result).to_owned());
-        if may_be_failure(&result)
+        if may_be_failure(&test.operations[own].arguments, &result)
             && tried.insert((own, Some(result.clone())))
             && passes(&|rules| rules.operations[own].failures.push(result.clone()))
         {
@@ -118,7 +120,8 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
         history::Outcome::Returned(result) if is_final(result) => false,
         history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
             let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
-            may_be_failure(result) || alike.all(|call| only_observes(stage, executed, call))
+            may_be_failure(&test.operations[operations[*number]].arguments, result)
+                || alike.all(|call| only_observes(stage, executed, call))
         }
         _ => false,
     };
@@ -292,5 +295,18 @@ pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> S
             .then(|| regression_test(&test.file, test.lines, &text, &frames, &stage.program.directory))
             .flatten(),
         text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn none_is_no_failure_of_an_operation_that_takes_a_payload() {
+        let (insert, get) = ([Domain::Range(1, 3), Domain::Unique], [Domain::Range(1, 3)]);
+        assert!(!may_be_failure(&insert, "None"));
+        assert!(may_be_failure(&insert, "Err(Full("));
+        assert!(may_be_failure(&get, "None"));
     }
 }

@@ -11,6 +11,7 @@ use crate::progress::Progress;
 use crate::session::collector::Collector;
 use crate::session::hunt::{Given, hunt_one};
 use deadheat_api::protocol::RUN;
+use deadheat_api::protocol::description::{Description, Domain};
 use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::limits::MAX_EXAMINED;
@@ -188,6 +189,7 @@ impl<'a> Driver<'a> {
                     max_calls: scenario.threads().iter().flatten().count() as u32,
                     passed_over: 0,
                     max_guards: max_guards.unwrap_or(0) as u32,
+                    max_keys: keys(scenario, &self.test.description).len() as u32,
                 });
             }
         }
@@ -484,4 +486,14 @@ impl<'a> Driver<'a> {
             .iter_mut()
             .for_each(|(_, complete)| *complete &= is_complete);
     }
+}
+
+/// The values of the arguments that are not unique payloads.
+fn keys(scenario: &Scenario, test: &Description) -> BTreeSet<u8> {
+    let arguments = scenario
+        .calls()
+        .flat_map(|(_, call)| call.arguments.iter().zip(&test.operations[call.operation].arguments));
+    arguments
+        .filter_map(|(value, domain)| (*domain != Domain::Unique).then_some(*value))
+        .collect()
 }
