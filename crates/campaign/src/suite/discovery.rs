@@ -12,6 +12,7 @@ mod gtest;
 mod meson;
 mod qt;
 mod scripts;
+mod utest;
 mod wildcard;
 
 pub use super::test_framework::Framework;

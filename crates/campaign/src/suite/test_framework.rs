@@ -15,6 +15,8 @@ pub enum Framework {
     QtTest,
     /// GLib's `g_test_run`.
     Glib,
+    /// `utest.h`.
+    Utest,
     /// Rust's own.
     Libtest,
     /// A cargo target with `harness = false`, which may imitate libtest.

@@ -30,3 +30,16 @@ fn doctest() {
 fn catch2() {
     assert_split("catch2", &["-DCATCH=<catch2/catch.hpp>"], "*Queue*");
 }
+
+#[test]
+fn utest() {
+    let project = Project::copy("frameworks", "utest");
+    project.must(dist().join("bin/deadheat-cc"), &["-pthread", "utest.c", "-o", "cases"]);
+    let report = project.test(&["cases", BUDGET]);
+    let names = ["findings", "single-threaded", "skipped"].map(|status| report.with(status));
+    assert_eq!(names, ["Count.racing", "Count.alone", "Other.skipped"], "{report:#?}");
+    let selected = project.test(&["cases", BUDGET, "--", "--filter=*.alone"]);
+    assert_eq!((selected.status, selected.tests().count()), (0, 1), "{selected:#?}");
+    let mistyped = project.test(&["cases", BUDGET, "--", "--filter=Count.missing"]);
+    assert_eq!(mistyped.with("incomplete"), "cases", "{mistyped:#?}");
+}

@@ -3,7 +3,7 @@
 //! A framework is recognised by strings in the file, so that no other program is ever run with options that it does not
 //! know.
 
-use super::{catch2, doctest, glib, gtest, qt};
+use super::{catch2, doctest, glib, gtest, qt, utest};
 use crate::suite::inputs::libtest::{self, Choice};
 use crate::suite::test_case::Test;
 use crate::suite::test_framework::Framework;
@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
-const MARKERS: [(&str, Framework); 11] = [
+const MARKERS: [(&str, Framework); 12] = [
     ("gtest_list_tests", Framework::GoogleTest),
     ("_ZN7testing8internal23MakeAndRegisterTestInfo", Framework::GoogleTest),
     ("--list-test-names-only", Framework::Catch2V2),
@@ -23,6 +23,7 @@ const MARKERS: [(&str, Framework); 11] = [
     ("_ZN7doctest6detail7regTest", Framework::Doctest),
     ("_ZN5QTest5qExecEP7QObjectiPPc", Framework::QtTest),
     ("\0g_test_init\0", Framework::Glib),
+    ("utest.h - the single file unit testing", Framework::Utest),
     ("__RUST_TEST_INVOKE", Framework::Libtest),
     ("/libtest-mimic-", Framework::CustomRustHarness),
 ];
@@ -147,6 +148,7 @@ impl Framework {
             Framework::Doctest => doctest::executed(&output),
             Framework::QtTest => qt::executed(&output),
             Framework::Glib => glib::executed(&output),
+            Framework::Utest => utest::executed(&output),
             Framework::Libtest | Framework::CustomRustHarness => libtest_executed(&output),
         };
         let listed = || match self.is_query(program) {
@@ -164,6 +166,7 @@ impl Framework {
             Framework::Doctest => doctest::QUERIES,
             Framework::QtTest => qt::QUERIES,
             Framework::Glib => glib::QUERIES,
+            Framework::Utest => utest::QUERIES,
             Framework::Libtest | Framework::CustomRustHarness => &["--list"],
         };
         let mut queries = queries.iter().chain(&["--help", "-h", "-?"]);
@@ -176,7 +179,7 @@ impl Framework {
             Framework::Catch2V2 => catch2::selected(program, &words(program)?, catch2::Version::Two),
             Framework::Catch2V3 => catch2::selected(program, &words(program)?, catch2::Version::Three),
             Framework::Doctest => doctest::selected(program),
-            Framework::QtTest | Framework::Glib => None,
+            Framework::QtTest | Framework::Glib | Framework::Utest => None,
             Framework::Libtest | Framework::CustomRustHarness => Some(Choice::of(&program.args).tests(program)?.len()),
         }
     }
@@ -194,6 +197,7 @@ impl Framework {
             (Framework::Doctest, Some(arguments)) => doctest::cases(program, &arguments),
             (Framework::QtTest, Some(arguments)) => qt::cases(program, &arguments),
             (Framework::Glib, Some(arguments)) => glib::cases(program, &arguments),
+            (Framework::Utest, Some(arguments)) => utest::cases(program, &arguments),
         }
     }
 
@@ -307,6 +311,9 @@ mod tests {
             (Glib, "# random seed: R02S\n1..0", Nothing),
             (Glib, "ok 1 /a # SKIP no network\n1..1", Skipped),
             (Glib, "1..2\nok 1 /a # SKIP no network\nok 2 /b", Cases),
+            (Utest, "[==========] 0 test cases ran.", Nothing),
+            (Utest, "[==========] 1 test cases ran.\n[  SKIPPED ] 1 tests,", Skipped),
+            (Utest, "[==========] 2 test cases ran.\n[  SKIPPED ] 1 tests,", Cases),
             (Doctest, "output of another reporter", Cases),
         ] {
             assert_eq!(framework.executed(&program, output), expected, "{output}");
