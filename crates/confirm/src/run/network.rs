@@ -12,9 +12,10 @@ use std::path::Path;
 /// Functions of the C library that start another program unseen.
 const STARTS: [&str; 3] = ["system", "popen", "clone"];
 /// Those that open a socket.
-const DOORS: [&str; 10] = [
+const DOORS: [&str; 11] = [
     "socket",
     "getaddrinfo",
+    "getaddrinfo_a",
     "gethostbyname",
     "gethostbyname_r",
     "gethostbyname2",

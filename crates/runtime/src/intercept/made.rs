@@ -35,6 +35,13 @@ interpose! {
     fn socketpair(_t; domain: c_int, kind: c_int, protocol: c_int, pair: *mut c_int) -> c_int {
         both(real!(socketpair: fn(c_int, c_int, c_int, *mut c_int) -> c_int)(domain, kind, protocol, pair), pair)
     }
+    // The kernel queues an event before the call that changes the file returns. Changes from outside the run are not waited for.
+    fn inotify_init(_t;) -> c_int {
+        one(real!(inotify_init: fn() -> c_int)(), Kind::Watch)
+    }
+    fn inotify_init1(_t; flags: c_int) -> c_int {
+        one(real!(inotify_init1: fn(c_int) -> c_int)(flags), Kind::Watch)
+    }
     fn epoll_create(_t; size: c_int) -> c_int {
         one(real!(epoll_create: fn(c_int) -> c_int)(size), Kind::Epoll)
     }

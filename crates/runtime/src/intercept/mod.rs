@@ -7,6 +7,7 @@
 pub mod barrier;
 pub mod condition;
 pub mod mutex;
+mod name_lookups;
 mod notification;
 pub mod once;
 mod processors;

@@ -32,6 +32,7 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_pipe2 => made::pipe2(a as *mut c_int, b as c_int) as isize,
             libc::SYS_socketpair => made::socketpair(fd, b as c_int, c as c_int, d as *mut c_int) as isize,
             libc::SYS_epoll_create1 => made::epoll_create1(fd) as isize,
+            libc::SYS_inotify_init1 => made::inotify_init1(fd) as isize,
             libc::SYS_epoll_ctl => poll::epoll_ctl(fd, b as c_int, c as c_int, d as _) as isize,
             libc::SYS_dup => made::dup(fd) as isize,
             libc::SYS_dup2 => closing::dup2(fd, b as c_int) as isize,

@@ -8,7 +8,6 @@ use crate::base::not_modelled::not_modelled;
 use crate::base::real::real;
 use crate::intercept::{interpose, notification};
 use crate::os::unmodelled::{self, takes_real_time};
-use core::ffi::c_void;
 use libc::{SIGEV_THREAD, c_int, sigevent};
 
 /// A timer of the kernel's is made that tells so.
@@ -29,12 +28,5 @@ interpose! {
     fn mq_notify(t; queue: c_int, event: *const sigevent) -> c_int {
         not_modelled("mq_notify");
         notification::by_event(t, event, |event| real!(mq_notify: fn(c_int, *const sigevent) -> c_int)(queue, event))
-    }
-    fn getaddrinfo_a(t; mode: c_int, list: *mut c_void, count: c_int, event: *const sigevent) -> c_int {
-        const GAI_WAIT: c_int = 0;
-        not_modelled("getaddrinfo_a");
-        let request = real!(getaddrinfo_a: fn(c_int, *mut c_void, c_int, *const sigevent) -> c_int);
-        let event = if mode == GAI_WAIT { core::ptr::null() } else { event };
-        notification::by_event(t, event, |event| request(mode, list, count, event))
     }
 }

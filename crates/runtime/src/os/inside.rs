@@ -25,6 +25,8 @@ pub enum Kind {
     Own,
     /// A set of others.
     Epoll,
+    /// An inotify instance.
+    Watch,
 }
 
 /// How long what is on its way inside the kernel is waited for, nanoseconds: more than delayed acknowledgements take.
@@ -81,6 +83,7 @@ fn kind(fd: i32) -> Kind {
     match entry.map_or(0, |entry| entry.load(Relaxed)) {
         1 => Kind::Own,
         2 => Kind::Epoll,
+        3 => Kind::Watch,
         _ => Kind::Unknown,
     }
 }
@@ -90,6 +93,8 @@ fn kind(fd: i32) -> Kind {
 pub enum Reach {
     /// Processes of the run, by descriptors that hold back nothing.
     Run,
+    /// The same, also by changing files. In production, any process could do that.
+    Files,
     /// The same, also by connections over IP.
     Network,
     /// The world outside.
@@ -120,6 +125,7 @@ fn reach_of(fd: i32, depth: u32) -> Reach {
     }
     match kind(fd) {
         Kind::Own => Reach::Run,
+        Kind::Watch => Reach::Files,
         Kind::Epoll if depth < DEEPEST => match members(fd) {
             Some(members) => members.map(|fd| reach_of(fd, depth + 1)).max().unwrap_or(Reach::Run),
             None => Reach::Outside,
