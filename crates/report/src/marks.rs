@@ -32,7 +32,7 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
         .as_ref()
         .is_some_and(|weak| weak.strengthening.is_empty())
     {
-        marks.accesses(&finding.accesses);
+        marks.accesses(finding);
     }
     marks.weak_memory(finding);
     if finding.accesses.is_empty() {
@@ -44,7 +44,7 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
         marks.signal(finding);
         marks.decisive_steps(finding);
     } else {
-        marks.accesses(&finding.accesses);
+        marks.accesses(finding);
     }
     if let Some(end) = &finding.ended_at {
         let at = user_frame(&end.stack).filter(|frame| is_statement(frame) || marks.0.is_empty());
@@ -120,11 +120,11 @@ impl Marks {
         self.0.iter().any(|mark| is_same_place(&mark.frame, frame))
     }
 
-    fn accesses(&mut self, accesses: &[Access]) {
-        let mut accesses: Vec<&Access> = accesses.iter().collect();
+    fn accesses(&mut self, finding: &Finding) {
+        let mut accesses: Vec<&Access> = finding.accesses.iter().collect();
         accesses.sort_by_key(|access| access.locks.iter().any(|lock| !lock.shared) || access.atomic);
         for access in &accesses {
-            let label = format!("{} {}", access.thread.short_label(), words::act(access));
+            let label = format!("{} {}", access.thread.short_label(), words::act_in(finding, access));
             self.add(access.user_frames().first(), access.thread.number, label);
         }
         for access in accesses

@@ -108,7 +108,7 @@ fn steps(finding: &Finding) -> Vec<Step> {
         }
     };
     for access in &finding.accesses {
-        add(access.thread.number, &words::act(access), access.user_frames());
+        add(access.thread.number, &words::act_in(finding, access), access.user_frames());
     }
     for waiting in &finding.threads {
         let what = format!("waits for {}", waiting.wants);

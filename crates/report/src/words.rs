@@ -9,6 +9,20 @@ use crate::finding::{Access, Finding, Lock, Object, Waiting, own};
 use crate::{freed_block, names, reading};
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, HarmKind, MisuseKind, Verdict};
 
+/// What a thread does at one of the accesses of a finding.
+pub fn act_in(finding: &Finding, access: &Access) -> String {
+    match (is_on_descriptor(finding), access.kind) {
+        (false, _) => act(access),
+        (true, AccessKind::Read) => "uses the descriptor".into(),
+        (true, _) => "closes or replaces the descriptor".into(),
+    }
+}
+
+/// Whether the object of a finding is a file descriptor.
+pub fn is_on_descriptor(finding: &Finding) -> bool {
+    finding.object.as_ref().is_some_and(|object| object.kind == "descriptor")
+}
+
 /// What a thread does at an access: `reads 4 bytes`.
 pub fn act(access: &Access) -> String {
     let verb = match access.kind {

@@ -48,6 +48,13 @@ fn a_lock_whose_use_would_deadlock_is_not_recommended() {
 }
 
 #[test]
+fn a_mutex_is_not_recommended_against_closing_a_descriptor_in_use() {
+    let report = report!("closed_descriptor.c");
+    assert_has(&report, &["closes or replaces the descriptor", "uses the descriptor"]);
+    assert!(advice(&report).is_empty(), "{report}");
+}
+
+#[test]
 fn only_the_orderings_that_are_needed_are_recommended() {
     let report = report!("advice_names_static_guard.cpp");
     assert_advice("advice_names_static_guard", &report);

@@ -26,6 +26,13 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             "the race is inside {function}; unless unsafe code of yours shares the object, the bug is in that crate"
         ));
     }
+    // A mutex would not help: the call may block, or come after the `close`.
+    if crate::words::is_on_descriptor(finding) {
+        return observed(
+            "one thread closes the descriptor while another still uses it, so that call may fail or reach another file"
+                .into(),
+        );
+    }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
     if let Some(hint) = lifetime(first, second) {

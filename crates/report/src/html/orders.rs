@@ -65,7 +65,7 @@ impl Side {
                 decides: true,
             })
         };
-        let whole = |access| step(access, words::act(access));
+        let whole = |access| step(access, words::act_in(finding, access));
         let steps = match order.torn {
             true => vec![
                 step(second, "reads".into()),

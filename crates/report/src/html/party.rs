@@ -62,7 +62,7 @@ impl<'a> Parties<'a> {
     pub fn of(finding: &'a Finding) -> Parties<'a> {
         let (mut main, mut further) = (Vec::new(), Vec::new());
         for access in &finding.accesses {
-            let does = format!("{}, {}", words::act(access), holding(&access.locks));
+            let does = format!("{}, {}", words::act_in(finding, access), holding(&access.locks));
             main.push(Party::of(&access.thread, does, &access.stack));
         }
         for task in &finding.tasks {

@@ -97,7 +97,8 @@ impl Details<'_> {
             let (thread, locks) = (paint(BOLD, access.thread.label()), self.locks(&access.locks));
             let function = access.user_frames().into_iter().next().map(|frame| frame.function);
             let function = names::function(function.as_ref().unwrap_or(&access.function));
-            writeln!(self.out, "  {thread} {}, {locks}, in {function}", words::act(access))?;
+            let act = words::act_in(self.finding, access);
+            writeln!(self.out, "  {thread} {act}, {locks}, in {function}")?;
             frames::write(self.out, &access.stack, true, self.verbose)?;
         }
         Ok(())
