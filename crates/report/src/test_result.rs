@@ -154,7 +154,7 @@ pub enum Reason {
     NotInstrumented(String),
     /// The suite ended before this test had its turn.
     NotStarted,
-    /// The total budget left time for detection only.
+    /// The total budget or an interrupt left time for detection only.
     DetectionOnly,
     /// A race was proven in the beginning of its first run, which did not end.
     OnlyBeginning,
@@ -215,7 +215,7 @@ impl fmt::Display for Reason {
             Reason::NotBuilt => f.write_str("its executable does not exist; build it first"),
             Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
             Reason::NotStarted => f.write_str("the suite ended before this test started"),
-            Reason::DetectionOnly => f.write_str("it had detection only; raise --total-budget"),
+            Reason::DetectionOnly => f.write_str("the suite ended after this test's detection run"),
             Reason::OnlyBeginning => f.write_str("only its beginning was checked"),
             Reason::OneThread(why) => write!(f, "--threads does not apply, because {why}"),
             Reason::OtherShards => f.write_str("its test cases belong to other shards"),

@@ -11,7 +11,7 @@ use deadheat_confirm::ends::{Ends, Note};
 use deadheat_confirm::hang::PATIENCE;
 use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
 use deadheat_confirm::{Account, Baseline, Executor, Outcome, Run, RunError, Stage};
-use deadheat_planner::{Schedule, Scope};
+use deadheat_planner::{Schedule, Scope, price};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Policy;
 use std::time::{Duration, Instant};
@@ -22,6 +22,8 @@ pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// The lowest limit of later runs. A program that its test command had to kill gets no more.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
+/// The real seconds that one second of a price may take.
+const SLOWEST_MACHINE: u64 = 30;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
@@ -249,9 +251,11 @@ impl Subject<'_> {
     /// Sets the time limit of further runs, once the baseline runs are made.
     pub(super) fn limit_runs(&self) {
         let patient = (self.first_runs.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
+        // The share cuts a run that is too long. The time limit must not come first, even on a slow and busy machine.
+        let of_share = Duration::from_secs(self.share.unwrap_or(0) * SLOWEST_MACHINE / price::SECOND);
+        let limit = patient.min(self.longest_allowed()).max(of_share.min(TEST_TIMEOUT));
         if self.has_baseline() {
-            self.stage
-                .set_limit(self.options.limit.unwrap_or(patient.min(self.longest_allowed())));
+            self.stage.set_limit(self.options.limit.unwrap_or(limit));
         }
     }
 

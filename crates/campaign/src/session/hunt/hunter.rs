@@ -161,7 +161,7 @@ impl<'a> Hunter<'a> {
             self.runs.follow_lead(&self.subject, &mut self.findings)?;
         }
         self.prove()?;
-        if self.subject.has_price && self.subject.directs() && self.first.1.is_long() {
+        if self.subject.share.is_some() && self.subject.directs() && self.first.1.is_long() {
             let (whole, Findings { phase, races, .. }) = (self.first.1.counts.detection_cost(), &mut self.findings);
             self.subject
                 .or_note(races.try_library_pairs(&self.subject, phase, whole));

@@ -81,7 +81,7 @@ impl Subject<'_> {
     /// The allowance of runs like this one, if the usual one is `most`. A run that fails can be far longer than those that pass.
     pub(super) fn allowance_like(&self, run: &Run, most: Allowance) -> Allowance {
         let own = Allowance::usual(run.records.counts().plain_cost());
-        if self.has_price && own.runs() < most.runs() {
+        if self.share.is_some() && own.runs() < most.runs() {
             own
         } else {
             most

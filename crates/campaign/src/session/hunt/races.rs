@@ -233,7 +233,7 @@ impl Subject<'_> {
     /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the proof,
     /// unless the session fails only on harm.
     pub(super) fn explains(&self, allowance: Allowance) -> bool {
-        !self.has_price || !allowance.is_least() || self.options.fails_on > Verdict::Real
+        self.share.is_none() || !allowance.is_least() || self.options.fails_on > Verdict::Real
     }
 
     /// Hands the proven ones of these races to the session.

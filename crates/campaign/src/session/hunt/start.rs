@@ -119,7 +119,7 @@ pub(in crate::session) fn hunt_one(
             .unwrap_or_default()
             .into(),
         shows_known: Default::default(),
-        has_price: suite.as_ref().is_some_and(|suite| suite.share.is_some()),
+        share: suite.as_ref().and_then(|suite| suite.share),
         log: Log::default(),
     };
     subject.note_all(store.warnings.iter().cloned().map(Notice::Text));
@@ -134,7 +134,7 @@ pub(in crate::session) fn hunt_one(
         None => (None, None, SearchRuns::new(given.journal, &no_codes, None)),
     };
     let (findings, settings) = (
-        Findings::new(&options, subject.has_price),
+        Findings::new(&options, subject.share.is_some()),
         settings(&options, &subject.rules),
     );
     let mut hunter = Hunter::new(subject, findings, runs, settings, Purse::new(share));

@@ -15,7 +15,7 @@ use deadheat_confirm::candidate::{BadRun, Rules};
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Baseline, Executor, Stage};
 use deadheat_model::Verdict;
-use deadheat_planner::Effort;
+use deadheat_planner::{Cost, Effort};
 use deadheat_report::{Finding, Notice, Trouble};
 use std::borrow::Borrow;
 use std::cell::{Cell, RefCell};
@@ -42,8 +42,8 @@ pub(super) struct Subject<'a> {
     pub known: RefCell<HashSet<String>>,
     /// One of those is proven here too.
     pub shows_known: Cell<bool>,
-    /// The hunt has a share of a price.
-    pub has_price: bool,
+    /// The hunt's share of a price.
+    pub share: Option<Cost>,
     pub log: Log,
 }
 
