@@ -54,13 +54,15 @@ pub struct Edge {
     pub source: Occurrence,
     /// The thread of the later operation.
     pub reader: ThreadId,
-    /// The location of the later operation, or [`Edge::DISTANT`].
+    /// The location of the later operation, [`Edge::DISTANT`] or [`Edge::FREE`].
     pub target: u64,
 }
 
 impl Edge {
     /// The target of an edge whose source was followed by further operations of its own thread first.
     pub const DISTANT: u64 = 0;
+    /// The target of an edge whose later operation frees the object. The source began its thread's last series of operations on it.
+    pub const FREE: u64 = 2;
 }
 
 /// The beginning of a recorded schedule.
@@ -82,6 +84,8 @@ pub enum PauseLength {
     Shortest,
     /// As the longest, but a thread that meanwhile reaches another source is held too. Its pause follows the first.
     Overlapping,
+    /// Each pause is the longest or the shortest, at random.
+    Mixed,
 }
 
 /// What a run does after its prefix.

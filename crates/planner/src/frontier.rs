@@ -11,6 +11,9 @@
 //! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
 //! a small program. Pairs that get no run of their own share one, since a long pause skips the values that the object has meanwhile.
 //!
+//! A packed test hides the edges that directly follow its first pause, and an edge that matters only once is then tested in vain at a later
+//! occurrence. That is typical of a use after free. So an edge to a `free` always gets a run of its own, at the occurrence that showed it.
+//!
 //! Some bugs need one thread to be overtaken for long and a second one to be late after that. So any two edges that can be reversed
 //! get a run in which their pauses overlap.
 
@@ -85,6 +88,9 @@ pub struct Frontier {
     queue: VecDeque<u64>,
     /// The edges that were only tested together with others.
     packed: VecDeque<Witness>,
+    /// The edges to a `free` that wait for their own run, and the sources of all such edges.
+    before_free: VecDeque<Witness>,
+    freed_sources: BTreeSet<u64>,
     /// The sources in the order in which they were reversed, and the positions of the next two whose pauses are to overlap.
     reversed: Vec<u64>,
     overlap: (usize, usize),
@@ -136,15 +142,20 @@ impl Frontier {
         let schedule: Schedule = schedule.collect();
         let known = self.sources.len();
         let edges = processes.iter().flat_map(|(_, observed)| &observed.edges);
-        let is_new_order = self
-            .seen_orders
-            .insert(edges.map(hash_of_pair).fold(0, u64::wrapping_add));
+        let is_ordinary = |edge: &&Edge| edge.target != Edge::FREE;
+        let order = edges.filter(is_ordinary).map(hash_of_pair).fold(0, u64::wrapping_add);
+        let is_new_order = self.seen_orders.insert(order);
         for (process, observed) in processes {
             let is_new = |edge: &Edge| !self.seen_pairs.contains(&(edge.source.location, edge.target));
-            let has_new_pair = observed.edges.iter().any(is_new);
+            let has_new_pair = observed.edges.iter().filter(is_ordinary).any(is_new);
             let prefix = test.prefixes.iter().find(|(name, _)| name == process);
             let shared_slices = prefix.map_or(0, |(_, prefix)| prefix.slices.len().saturating_sub(1));
-            for edge in &observed.edges {
+            let witness = |edge: &Edge| Witness {
+                schedule: schedule.clone(),
+                process: *process,
+                edge: *edge,
+            };
+            for edge in observed.edges.iter().filter(is_ordinary) {
                 let priority = match () {
                     () if self.seen_pairs.insert((edge.source.location, edge.target)) => Some(Priority::NewPair),
                     () if !is_new_order => None,
@@ -152,12 +163,18 @@ impl Frontier {
                     () if has_new_pair => Some(Priority::BesideNewPair),
                     () => Some(Priority::NewOrder),
                 };
-                let witness = Witness {
-                    schedule: schedule.clone(),
-                    process: *process,
-                    edge: *edge,
-                };
-                self.add(witness, observed, priority);
+                self.add(witness(edge), observed, priority);
+            }
+            for edge in observed.edges.iter().filter(|edge| !is_ordinary(edge)) {
+                let (location, is_recorded) = (
+                    edge.source.location,
+                    (edge.source.slice as usize) < observed.slices.len(),
+                );
+                // A thread that gives up a reference has had one.
+                let may_be_late = self.sources.contains_key(&location) && !self.releases.contains(&location);
+                if is_recorded && may_be_late && self.freed_sources.insert(location) {
+                    self.before_free.push_back(witness(edge));
+                }
             }
             for source in &observed.sources {
                 self.occurrences += source.occurrences;
@@ -298,14 +315,18 @@ impl Frontier {
 
     /// The test of the next edge that has had no run of its own.
     pub fn test_alone(&mut self) -> Option<Test> {
-        self.packed
-            .pop_front()
-            .or_else(|| self.spare.pop_front())
-            .map(|witness| Test {
-                prefixes: witness.prefixes(),
-                sources: vec![witness.edge.source.location],
-                length: PauseLength::Longest,
-            })
+        let witness = self.packed.pop_front().or_else(|| self.spare.pop_front())?;
+        Some(witness.own_test())
+    }
+
+    /// Whether an edge to a `free` waits for its run.
+    pub fn has_edges_to_free(&self) -> bool {
+        !self.before_free.is_empty()
+    }
+
+    /// The test of the next of them.
+    pub fn test_edge_to_free(&mut self) -> Option<Test> {
+        Some(self.before_free.pop_front()?.own_test())
     }
 
     /// The test of the next two reversed edges together.
@@ -391,6 +412,15 @@ fn hash_of_pair(edge: &Edge) -> u64 {
 }
 
 impl Witness {
+    /// The run that tests only this edge.
+    fn own_test(&self) -> Test {
+        Test {
+            prefixes: self.prefixes(),
+            sources: vec![self.edge.source.location],
+            length: PauseLength::Longest,
+        }
+    }
+
     /// The schedule up to the edge's source. Other processes follow theirs for as long as they can.
     fn prefixes(&self) -> Vec<(ProcessName, Prefix)> {
         let prefix = |(process, slices): &(ProcessName, Vec<Slice>)| {
@@ -400,5 +430,58 @@ impl Witness {
             (*process, Prefix { slices, reverse })
         };
         self.schedule.iter().map(prefix).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use deadheat_model::ThreadId;
+    use deadheat_model::search::{self, Occurrence, SliceEnd};
+
+    #[test]
+    fn an_edge_to_a_free_gets_one_run_of_its_own_although_it_is_tested() {
+        let (thread, (acquire, release)) = (ThreadId(0), (11, 13));
+        let edge = |(location, target)| Edge {
+            source: Occurrence {
+                thread,
+                point: location,
+                location,
+                slice: 0,
+            },
+            reader: ThreadId(1),
+            target,
+        };
+        let reversed = |location| search::Source {
+            location,
+            occurrences: 1,
+            reversed: 1,
+            forced: 0,
+        };
+        let edges = [
+            (acquire, 21),
+            (release, 21),
+            (acquire, Edge::FREE),
+            (release, Edge::FREE),
+        ];
+        let observed = Observed {
+            slices: vec![Slice {
+                thread,
+                until: 100,
+                end: SliceEnd::Blocked,
+            }],
+            edges: edges.map(edge).into(),
+            sources: [acquire, release].map(reversed).into(),
+            ..Observed::default()
+        };
+        let mut frontier = Frontier::default();
+        frontier.releases.insert(release);
+        frontier.observe(&Test::default(), &[(ProcessName::default(), &observed)]);
+        assert_eq!(frontier.open(), 0);
+        let test = frontier.test_edge_to_free().unwrap();
+        assert_eq!(test.sources, [acquire]);
+        assert_eq!(test.prefixes[0].1.reverse, Some(edge((acquire, Edge::FREE))));
+        frontier.observe(&test, &[(ProcessName::default(), &observed)]);
+        assert!(!frontier.has_edges_to_free());
     }
 }

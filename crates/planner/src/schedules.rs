@@ -30,6 +30,8 @@ const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
 const SAMPLED_EDGES: u64 = 4;
+/// The lengths of its pauses, in turn. Some states take both a thread that is just overtaken and one that is late until the others rest.
+const PAUSE_LENGTHS: [PauseLength; 3] = [PauseLength::Longest, PauseLength::Shortest, PauseLength::Mixed];
 /// The shortest wait of [`Schedule::with_long_waits`].
 const LONG_WAIT_NS: u64 = 1_000_000_000;
 
@@ -226,6 +228,7 @@ impl Schedules {
         own || self.forgotten > 0
             || self.made < FIXED
             || self.frontier.open() > 0
+            || self.frontier.has_edges_to_free()
             || self.made < singles && self.frontier.has_pairs()
             || self.has_pairs_to_pack(singles)
     }
@@ -301,6 +304,11 @@ impl Schedules {
 
     fn next_test(&mut self, singles: u32) -> Option<(Base, Test)> {
         let open = self.frontier.open();
+        if (open == 0 || self.made % 4 == 3)
+            && let Some(test) = self.frontier.test_edge_to_free()
+        {
+            return Some((Base::Fifo, test));
+        }
         if open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
             return Some((self.walk(self.switch / 8), self.frontier.test_all()));
@@ -355,7 +363,7 @@ impl Schedules {
         if number % 2 == 1 {
             let sampled = self.frontier.locations().filter(|_| self.rng.chance(1, SAMPLED_EDGES));
             test.sources = sampled.collect();
-            test.length = [PauseLength::Longest, PauseLength::Shortest][(number / 2 % 2) as usize];
+            test.length = PAUSE_LENGTHS[(number / 2) as usize % PAUSE_LENGTHS.len()];
         }
         (base, test)
     }

@@ -13,6 +13,7 @@
 mod edges;
 mod follow;
 mod pause;
+mod turns;
 
 use crate::{Cause, Enabled, Question};
 use alloc::vec::Vec;
@@ -192,6 +193,11 @@ impl Search {
             slice: self.observed.slices.len() as u32,
         };
         self.edges.follows(occurrence, touch);
+    }
+
+    /// The running thread frees these bytes. A thread that `is_joined` cannot have used them later.
+    pub fn frees(&mut self, bytes: core::ops::Range<u64>, is_joined: impl Fn(ThreadId) -> bool) {
+        self.edges.freed(bytes, self.running, is_joined);
     }
 
     /// The running thread blocks, and does `next` when it resumes.

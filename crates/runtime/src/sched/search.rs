@@ -222,6 +222,18 @@ pub fn skipped(count: u64) {
     }
 }
 
+/// The running thread frees a heap block.
+#[inline]
+pub fn frees(start: u64, len: u64) {
+    let is_joined = |id| table::thread(id).is_none_or(|t| t.pthread.get() == 0 && !t.detached.get());
+    if observes()
+        && table::all().unjoined.get() > 0
+        && let Some(mut search) = state::scheduler().unsettled_search()
+    {
+        search.frees(start..start + len, is_joined);
+    }
+}
+
 /// The run ends.
 pub fn finish() {
     if let Some(observed) = state::scheduler().search().map(|mut search| search.finish()) {

@@ -7,7 +7,9 @@
 //! A location that has added many objects to the log adds only a sample of further ones, chosen by address. Its operations on
 //! objects that other locations have added are all seen.
 
+use super::turns::Turns;
 use alloc::vec::Vec;
+use core::ops::Range;
 use deadheat_model::search::{Edge, Observed, Occurrence, Source};
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use hashbrown::{HashMap, HashSet};
@@ -70,6 +72,8 @@ struct Object {
     address: u64,
     write: Option<Occurrence>,
     reads: [Option<Occurrence>; READERS],
+    /// Its first operation, until a second thread has used it.
+    first: Option<Occurrence>,
     /// The thread of the last operation.
     thread: Option<ThreadId>,
     /// Operations whose thread differs from that of the one before.
@@ -176,6 +180,7 @@ pub(super) struct EdgeLog {
     index: HashMap<u64, u32, FxBuildHasher>,
     locations: HashMap<u64, Location, FxBuildHasher>,
     edges: Edges,
+    turns: Turns,
 }
 
 impl EdgeLog {
@@ -188,6 +193,7 @@ impl EdgeLog {
         }
         self.objects.clear();
         self.index.clear();
+        self.turns = Turns::default();
     }
 
     /// A thread executes an operation.
@@ -239,6 +245,12 @@ impl EdgeLog {
         }
         follows(&object.write);
         let follows_other = object.thread.is_some_and(|last| last != at.thread);
+        if follows_other {
+            let begun = object.first.take().into_iter().chain([at]);
+            begun.for_each(|first| self.turns.add(touch.object, first));
+        } else if object.thread.is_none() {
+            object.first = Some(at);
+        }
         // Threads that have used the object before this one's last operation might have come after that instead.
         let is_exhausted = test == Test::Exhausted && (follows_other || object.changes == 0);
         location.was_exhausted |= test == Test::Exhausted;
@@ -278,6 +290,22 @@ impl EdgeLog {
         }
     }
 
+    /// A thread frees these bytes. Each other thread that has had a turn at an object there gets an edge, unless it `is_joined`.
+    pub fn freed(&mut self, bytes: Range<u64>, thread: ThreadId, is_joined: impl Fn(ThreadId) -> bool) {
+        while let Some(turns) = self.turns.take(bytes.clone()) {
+            for source in turns.iter().flatten() {
+                let free = Occurrence {
+                    thread,
+                    location: Edge::FREE,
+                    ..*source
+                };
+                if source.thread != thread && !is_joined(source.thread) {
+                    self.edges.add(source, &free);
+                }
+            }
+        }
+    }
+
     /// The runtime has made this many operations without reporting them.
     pub fn skipped(&mut self, count: u64) {
         self.edges.dropped += count;
@@ -292,7 +320,8 @@ impl EdgeLog {
 
     /// Moves the results into `observed`.
     pub fn report(self, observed: &mut Observed) {
-        let adjacent: HashSet<u64, FxBuildHasher> = self.edges.pairs.iter().map(|pair| pair.0).collect();
+        let pairs = self.edges.pairs.iter().filter(|pair| pair.1 != Edge::FREE);
+        let adjacent: HashSet<u64, FxBuildHasher> = pairs.map(|pair| pair.0).collect();
         let mut edges = self.edges.list;
         for (at, mut location) in self.locations {
             location.close(&self.objects);
@@ -379,6 +408,28 @@ mod tests {
             .iter()
             .filter(|source| source.reversed + source.forced > 0);
         tested.map(|source| source.location).collect()
+    }
+
+    #[test]
+    fn a_free_follows_the_first_operation_of_each_last_turn() {
+        let (mut log, mut observed) = (EdgeLog::default(), Observed::default());
+        // Thread 1 has two turns, thread 2 is joined, and thread 3 frees the first object.
+        let operations = [(0, 11), (0, 13), (1, 21), (2, 31), (1, 23), (1, 25), (3, 41)];
+        for (object, offset) in [(64, 0), (128, 100)] {
+            for (thread, location) in operations {
+                let at = Occurrence {
+                    thread: ThreadId(thread),
+                    point: location + offset,
+                    location: location + offset,
+                    slice: 0,
+                };
+                log.executed(at, Touch { object, writes: true }, Test::None);
+            }
+        }
+        log.freed(32..128, ThreadId(3), |thread| thread == ThreadId(2));
+        log.report(&mut observed);
+        let to_free = observed.edges.iter().filter(|edge| edge.target == Edge::FREE);
+        assert_eq!(Vec::from_iter(to_free.map(|edge| edge.source.location)), [11, 23]);
     }
 
     #[test]

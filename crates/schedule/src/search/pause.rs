@@ -33,6 +33,8 @@ const MAX_SLEEP: u64 = 500_000_000;
 struct Pause {
     thread: ThreadId,
     operation: Pending,
+    /// It ends once the thread is overtaken.
+    is_short: bool,
     /// The thread that followed the operation in the recorded run.
     reader: Option<ThreadId>,
     /// The location of the operation to wait for; any if `None`.
@@ -120,6 +122,8 @@ impl Pauses {
         self.current = Some(Pause {
             thread,
             operation,
+            is_short: self.length == PauseLength::Shortest
+                || self.length == PauseLength::Mixed && self.rng.chance(1, 2),
             reader: edge.map(|edge| edge.reader),
             target: edge.map(|edge| edge.target),
             since: step,
@@ -174,7 +178,7 @@ impl Pauses {
     #[inline]
     pub fn executed(&mut self, touch: Touch, location: u64) -> Option<u64> {
         let pause = self.current.as_mut().filter(|p| p.operation.touch.conflicts(touch))?;
-        pause.due |= self.length == PauseLength::Shortest && pause.target.is_none_or(|target| target == location);
+        pause.due |= pause.is_short && pause.target.is_none_or(|target| target == location);
         (!core::mem::replace(&mut pause.overtaken, true)).then_some(pause.operation.location)
     }
 
@@ -237,7 +241,7 @@ impl Pauses {
     /// A short pause runs the recorded reader first. A long one runs it last, so that third threads act in between.
     fn preferred(&self, pause: &mut Pause, q: &Question<'_>) -> Option<ThreadId> {
         let reader = pause.reader?;
-        if self.length == PauseLength::Shortest {
+        if pause.is_short {
             pause.reader = None;
             return q.entry(reader).filter(|e| !e.timeout).map(|e| e.thread);
         }
@@ -259,5 +263,43 @@ impl Pauses {
     #[inline]
     fn is_overdue(&self, pause: &Pause, step: u64) -> bool {
         step.saturating_sub(pause.since) > FREE_POINTS + self.points_left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many of a hundred pauses end as soon as another thread has used the object.
+    fn short_pauses(length: PauseLength) -> usize {
+        let mut pauses = Pauses::new(&Reversals {
+            length,
+            ..Reversals::default()
+        });
+        let operation = Pending {
+            touch: Touch {
+                object: 64,
+                writes: true,
+            },
+            location: 1,
+            pause: false,
+            test: Test::None,
+            is_try_lock: false,
+        };
+        let is_short = |step: &u64| {
+            pauses.begin(ThreadId::MAIN, operation, *step, None);
+            pauses.executed(operation.touch, 3);
+            pauses.needs_decision(*step, Some(&operation))
+        };
+        (0..100).filter(is_short).count()
+    }
+
+    #[test]
+    fn one_run_can_have_pauses_of_both_lengths() {
+        assert_eq!(
+            [PauseLength::Longest, PauseLength::Shortest].map(short_pauses),
+            [0, 100]
+        );
+        assert!((25..75).contains(&short_pauses(PauseLength::Mixed)));
     }
 }

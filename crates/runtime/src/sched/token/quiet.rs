@@ -34,6 +34,12 @@ impl Scheduler {
         self.policy().filter_map(|policy| policy.as_mut()?.search())
     }
 
+    /// The same for a notice that does not depend on the quiet points, which therefore go on.
+    #[inline]
+    pub fn unsettled_search(&self) -> Option<RefMut<'_, Search>> {
+        self.policy.borrow_mut().filter_map(|policy| policy.as_mut()?.search())
+    }
+
     /// Tells the policy of the points that were passed. The thread may pass the rest.
     #[inline(never)]
     pub(super) fn settle_quiet(&self) {
