@@ -335,6 +335,25 @@ fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_s
 }
 
 #[test]
+fn a_rust_test_pays_for_detection_only_once_it_has_started_a_thread() {
+    let source = "#[test] fn fills() {
+        START;
+        let block = std::hint::black_box(Box::leak(vec![0u8; 1 << 22].into_boxed_slice()));
+        (0..1 << 16).for_each(|step| unsafe { std::ptr::write_volatile(&mut block[step * 64], 1) });
+    }";
+    let place = Place::new("search-harness-thread");
+    let [alone, threaded] = ["()", "std::thread::spawn(|| ())"].map(|start| {
+        place.write("fills.rs", &source.replace("START", start));
+        let (status, text) = place.run(&["rustc", "-g", "-Copt-level=1", "--test", "fills.rs"]);
+        assert_eq!(status, 0, "{text}");
+        let suite = report(&place, &["test", "--no-reuse", "./fills"]).unwrap();
+        suite["stats"]["price"]["seconds"].as_f64().unwrap()
+    });
+    // The price is 5 s, twice the first run, and 0.15 s for a threaded test.
+    assert!(alone - 5.0 < 0.75 * (threaded - 5.15), "{alone} {threaded}");
+}
+
+#[test]
 fn a_run_that_has_printed_a_failed_check_is_finished_although_the_share_is_spent() {
     let failing = r#"
     if (BUGS && (long)test == 9 && after != before + 1) {

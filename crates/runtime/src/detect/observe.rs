@@ -211,8 +211,12 @@ pub fn forked(t: ThreadId) {
 pub fn thread_created(parent: ThreadId, child: ThreadId) {
     meeting::event(parent);
     crate::thread::table::all().unjoined.update(|old| old + 1);
+    let is_harness = |plan: &Plan| plan.extension.third.has_harness_thread;
+    let only_runs_test = child == ThreadId(1) && crate::base::settings::plan().is_some_and(is_harness);
     change_clocks(parent, |clocks| {
-        granules::not_alone();
+        if !only_runs_test {
+            granules::not_alone();
+        }
         clocks.created(parent, child);
     });
     unseen::thread_created(parent);
@@ -465,6 +469,7 @@ fn leaves(t: ThreadId, at: Frame, ptr: u64, freed: bool) -> u64 {
     }
     let len = heap::usable(ptr);
     gone(ptr, len, freed);
+    crate::sched::search::frees(ptr, len);
     if let Some(clocks) = &mut clocks() {
         clocks.forgotten(ptr, len);
     }
