@@ -338,19 +338,19 @@ fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_s
 fn a_rust_test_pays_for_detection_only_once_it_has_started_a_thread() {
     let source = "#[test] fn fills() {
         START;
-        let block = std::hint::black_box(Box::leak(vec![0u8; 1 << 22].into_boxed_slice()));
-        (0..1 << 16).for_each(|step| unsafe { std::ptr::write_volatile(&mut block[step * 64], 1) });
+        let map = std::sync::Mutex::new(std::collections::BTreeMap::new());
+        for key in 0..10_000u64 { map.lock().unwrap().insert(key * 7919 % 10_007, vec![key; 8]); }
     }";
     let place = Place::new("search-harness-thread");
     let [alone, threaded] = ["()", "std::thread::spawn(|| ())"].map(|start| {
         place.write("fills.rs", &source.replace("START", start));
-        let (status, text) = place.run(&["rustc", "-g", "-Copt-level=1", "--test", "fills.rs"]);
+        let (status, text) = place.run(&["rustc", "-g", "--edition", "2021", "--test", "fills.rs"]);
         assert_eq!(status, 0, "{text}");
         let suite = report(&place, &["test", "--no-reuse", "./fills"]).unwrap();
         suite["stats"]["price"]["seconds"].as_f64().unwrap()
     });
-    // The price is 5 s, twice the first run, and 0.15 s for a threaded test.
-    assert!(alone - 5.0 < 0.75 * (threaded - 5.15), "{alone} {threaded}");
+    // The price is 5 s, twice the first run, and 0.15 s for a threaded test. A thread by itself adds far less than a millisecond.
+    assert!(alone + 0.15 + 0.002 < threaded, "{alone} {threaded}");
 }
 
 #[test]
