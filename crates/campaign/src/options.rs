@@ -196,7 +196,6 @@ impl Options {
             client: self.client.clone(),
             oracle: self.oracle.clone(),
             follow: self.follow,
-            has_harness_thread: self.previous_run.as_ref().is_some_and(|run| run.harness_threads > 0),
             limit: self.limit.unwrap_or(usual_limit),
             interrupted: self.interrupted.clone(),
             host: None,

@@ -69,8 +69,6 @@ pub struct StageOptions {
     pub oracle: Oracle,
     /// Follow child processes: they are controlled and watched too.
     pub follow: bool,
-    /// The program's test harness starts a thread for its one test.
-    pub has_harness_thread: bool,
     /// A run that takes longer than this is stopped.
     pub limit: Duration,
     /// Set by the user's interrupt: running programs are stopped.
@@ -87,7 +85,6 @@ impl Default for StageOptions {
             client: None,
             oracle: Oracle::default(),
             follow: true,
-            has_harness_thread: false,
             limit: Duration::from_secs(60),
             interrupted: Arc::default(),
             host: None,
@@ -441,9 +438,6 @@ impl Stage {
             plan.values.push(python::selection(node));
         }
         plan.follow &= self.options.follow;
-        // A scenario runs on the main thread, so the first thread is one of its own.
-        plan.extension.third.has_harness_thread =
-            self.options.has_harness_thread && !deadheat_wire::scenario::refuses_first_thread(&plan.values);
         plan.extension.third.hashes_written_files = self.harness.as_ref().is_some_and(|harness| harness.are_files_read);
         plan
     }

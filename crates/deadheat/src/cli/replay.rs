@@ -172,7 +172,6 @@ fn run(
         client: input.client.clone(),
         oracle: Oracle::default(),
         follow: input.follow,
-        has_harness_thread: false,
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         interrupted: interrupted.clone(),
         host: None,

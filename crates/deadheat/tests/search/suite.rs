@@ -335,22 +335,24 @@ fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_s
 }
 
 #[test]
-fn a_rust_test_pays_for_detection_only_once_it_has_started_a_thread() {
-    let source = "#[test] fn fills() {
-        START;
-        let map = std::sync::Mutex::new(std::collections::BTreeMap::new());
-        for key in 0..10_000u64 { map.lock().unwrap().insert(key * 7919 % 10_007, vec![key; 8]); }
-    }";
-    let place = Place::new("search-harness-thread");
-    let [alone, threaded] = ["()", "std::thread::spawn(|| ())"].map(|start| {
-        place.write("fills.rs", &source.replace("START", start));
-        let (status, text) = place.run(&["rustc", "-g", "--edition", "2021", "--test", "fills.rs"]);
-        assert_eq!(status, 0, "{text}");
-        let suite = report(&place, &["test", "--no-reuse", "./fills"]).unwrap();
-        suite["stats"]["price"]["seconds"].as_f64().unwrap()
-    });
-    // The price is 5 s, twice the first run, and 0.15 s for a threaded test. A thread by itself adds far less than a millisecond.
-    assert!(alone + 0.15 + 0.002 < threaded, "{alone} {threaded}");
+fn a_race_with_a_thread_that_starts_before_the_rust_harness_is_proven() {
+    let source = r#"
+        static mut COUNT: u32 = 0;
+        extern "C" fn start() {
+            std::thread::spawn(|| unsafe { COUNT += 1 });
+            unsafe { COUNT += 1 }
+        }
+        #[used]
+        #[link_section = ".init_array"]
+        static START: extern "C" fn() = start;
+        #[test]
+        fn sleeps() { std::thread::sleep(std::time::Duration::from_millis(5)) }"#;
+    let place = Place::new("search-early-thread");
+    place.write("early.rs", source);
+    let (status, text) = place.run(&["rustc", "-g", "--edition", "2021", "--test", "early.rs"]);
+    assert_eq!(status, 0, "{text}");
+    let suite = report(&place, &["test", "./early"]).unwrap();
+    assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
 }
 
 #[test]

@@ -211,12 +211,8 @@ pub fn forked(t: ThreadId) {
 pub fn thread_created(parent: ThreadId, child: ThreadId) {
     meeting::event(parent);
     crate::thread::table::all().unjoined.update(|old| old + 1);
-    let is_harness = |plan: &Plan| plan.extension.third.has_harness_thread;
-    let only_runs_test = child == ThreadId(1) && crate::base::settings::plan().is_some_and(is_harness);
     change_clocks(parent, |clocks| {
-        if !only_runs_test {
-            granules::not_alone();
-        }
+        granules::not_alone();
         clocks.created(parent, child);
     });
     unseen::thread_created(parent);

@@ -101,7 +101,6 @@ impl FirstRun {
         let stage_options = StageOptions {
             limit,
             host: Some(common.host.clone()),
-            has_harness_thread: test.has_harness_thread,
             ..options.stage(limit)
         };
         let stage = Stage::new(test.program.clone(), stage_options)?;
