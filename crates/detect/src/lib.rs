@@ -58,6 +58,7 @@
 extern crate alloc;
 
 mod access_records;
+mod crowd;
 mod atomic_edges;
 mod atomic_table;
 mod atomics;

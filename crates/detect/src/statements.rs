@@ -13,12 +13,13 @@
 //! A granule's records are chained by thread. A chain whose latest epoch is ordered before the access is passed
 //! over: an access to new memory costs the records of unordered threads, not those of its own. The older chains that were
 //! ordered before such a chain are not compared, so joined threads cost only the search for its own chain. Else the cost is
-//! linear in the records of the granule.
+//! linear in the records of the granule, unless a [summary](crate::crowd) of them shows that there is nothing new to find.
 //!
 //! Bounds: records beyond `limit` are compared with what is kept but not kept themselves, and so are pairs
 //! beyond `pair_limit`; both are counted.
 
 use crate::access_records::{Chain, NONE, Record, Records};
+use crate::crowd::{self, Crowd, Kind};
 use crate::happens_before::HappensBefore;
 use crate::lockset::Lockset;
 use crate::vector_clock::Epoch;
@@ -100,6 +101,10 @@ pub struct Statements<W> {
     granules: HashMap<u64, u32, FxBuildHasher>,
     /// Those of each granule, by their times.
     chains: Vec<Vec<Chain>>,
+    /// The summaries of the granules with many chains, by their indices.
+    crowds: HashMap<u32, Crowd, FxBuildHasher>,
+    /// For each thread, a time before which it has no chain. It is 0 until its first access.
+    arrivals: Vec<u64>,
     /// The number of accesses that were compared.
     time: u64,
     /// The context of each granule's last write; 0 if there was none.
@@ -140,6 +145,8 @@ impl<W: Clone> Statements<W> {
         Statements {
             granules: HashMap::default(),
             chains: Vec::new(),
+            crowds: HashMap::default(),
+            arrivals: Vec::new(),
             time: 0,
             writers: Vec::new(),
             statements: Vec::new(),
@@ -223,7 +230,9 @@ impl<W: Clone> Statements<W> {
         };
         // Taken out so that the records can be changed meanwhile.
         let mut chains = core::mem::take(&mut self.chains[at]);
-        let own = chains.iter().rposition(|chain| chain.thread == thread);
+        let arrival = self.arrival(thread);
+        let own = chains.iter().rposition(|chain| chain.thread == thread || chain.time < arrival);
+        let own = own.filter(|own| chains[*own].thread == thread);
         let known = own.map_or(NONE, |own| self.records.find(&chains[own], &new));
         let repeats = self
             .records
@@ -234,7 +243,11 @@ impl<W: Clone> Statements<W> {
             let mut fresh = None;
             self.time += 1;
             let (mut ordered_until, mut first_unordered) = (0, self.time);
-            for chain in chains.iter().rev() {
+            let is_searched = self.may_find_news(hb, at as u32, &chains, &new);
+            if !is_searched {
+                first_unordered = own.map_or(0, |own| chains[own].ordered_until);
+            }
+            for chain in chains.iter().rev().take_while(|_| is_searched) {
                 if chain.time < ordered_until {
                     break;
                 }
@@ -269,6 +282,43 @@ impl<W: Clone> Statements<W> {
         }
         self.chains[at] = chains;
         &self.news
+    }
+
+    /// The time of the thread's first access, which may be the next one.
+    #[inline]
+    fn arrival(&mut self, thread: ThreadId) -> u64 {
+        if self.arrivals.len() <= thread.index() {
+            self.arrivals.resize(thread.index() + 1, 0);
+        }
+        let arrival = &mut self.arrivals[thread.index()];
+        if *arrival == 0 {
+            *arrival = self.time + 1;
+        }
+        *arrival
+    }
+
+    /// Adds an access to the granule's summary, if it has or needs one. Returns whether its chains may hold a new or a more precise pair.
+    #[inline]
+    fn may_find_news(&mut self, hb: &mut HappensBefore, at: u32, chains: &[Chain], new: &Record) -> bool {
+        if chains.len() < crowd::MIN_CHAINS {
+            return true;
+        }
+        let summarise = || Crowd::of(chains, &self.records, &mut hb.locksets);
+        let crowd = self.crowds.entry(at).or_insert_with(summarise);
+        let flags = self.statements[new.statement as usize].1;
+        let may_pair = |old: &Kind| {
+            let old_flags = self.statements[old.statement as usize].1;
+            let may_be_precise = !flags.inexact && !old_flags.inexact && hb.keeps_full();
+            let pair = (old.statement.min(new.statement), old.statement.max(new.statement));
+            let may_change = |known: &u32| may_be_precise && !self.pairs[*known as usize].precise;
+            old.mask & new.mask != 0
+                && old_flags.conflicts(flags)
+                && hb.locksets.disjoint(old.lockset, new.lockset)
+                && self.pair_index.get(&pair).is_none_or(may_change)
+        };
+        let has_news = crowd.kinds.iter().any(may_pair);
+        crowd.add(new, &mut hb.locksets);
+        has_news
     }
 
     /// The statement's number.
@@ -313,8 +363,12 @@ impl<W: Clone> Statements<W> {
             return;
         };
         self.writers[*at as usize] = 0;
-        let records = &mut self.records;
-        self.chains[*at as usize].retain_mut(|chain| records.forget(chain, mask));
+        let (records, chains) = (&mut self.records, &mut self.chains[*at as usize]);
+        let was_crowded = chains.len() >= crowd::MIN_CHAINS;
+        chains.retain_mut(|chain| records.forget(chain, mask));
+        if was_crowded && chains.len() < crowd::MIN_CHAINS {
+            self.crowds.remove(at);
+        }
     }
 
     /// Compares an access with another thread's records.

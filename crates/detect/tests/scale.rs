@@ -346,3 +346,16 @@ fn reads_of_joined_threads_under_ever_new_locks_are_merged_and_not_forgotten() {
     let under_lock = (ThreadId(OUTSIDER), Event::Acquire(0, LockMode::Write));
     assert_eq!(with(&[under_lock, access(OUTSIDER, 2, DATA, true)]), [DATA]);
 }
+
+/// Nobody joins these threads. Without a summary, each would be compared with all before it, which takes minutes.
+#[test]
+fn a_hundred_thousand_detached_threads() {
+    const THREADS: u32 = 100_000;
+    let mut trace = Vec::new();
+    for n in 1..=THREADS {
+        trace.extend([(MAIN, Event::Create(ThreadId(n))), access(n, 1, DATA, false)]);
+    }
+    trace.push(access(0, 2, DATA, true));
+    let pairs = run2(&trace, Statements::everything(), &[]).pairs;
+    assert_eq!((pairs.len(), pairs[0].precise), (1, true));
+}

@@ -29,12 +29,13 @@ struct Area {
     stack: Range<u64>,
     /// The thread pointer.
     pointer: u64,
-    /// Whether the thread has not ended.
-    live: bool,
 }
 
 /// Areas by thread number.
 static AREAS: Held<Vec<Area>> = Held::new(Vec::new());
+
+/// The stacks of threads that have ended, by their thread pointers.
+static ENDED: Held<BTreeMap<u64, Range<u64>>> = Held::new(BTreeMap::new());
 
 /// Static thread-local storage is never taken to be larger than this.
 const STATIC_TLS: u64 = 64 << 10;
@@ -47,10 +48,7 @@ pub fn thread_started(thread: ThreadId) -> Range<u64> {
         crate::memory::stack::thread_pointer(),
         crate::base::frames::frame_pointer(),
     );
-    let known = areas
-        .iter()
-        .find(|a| !a.live && a.pointer == pointer)
-        .map(|a| a.stack.clone());
+    let known = ENDED.borrow().get(&pointer).cloned();
     let stack = known.unwrap_or_else(|| {
         let mapping = mapping(frame);
         let end = if (mapping.start..mapping.end).contains(&pointer) {
@@ -67,15 +65,14 @@ pub fn thread_started(thread: ThreadId) -> Range<u64> {
     areas[thread.index()] = Area {
         stack: stack.start..end,
         pointer,
-        live: true,
     };
     stack.start..end
 }
 
 /// A thread ended; its stack may go to another.
 pub fn thread_ended(thread: ThreadId) {
-    if let Some(area) = AREAS.borrow_mut().get_mut(thread.index()) {
-        area.live = false;
+    if let Some(area) = AREAS.borrow().get(thread.index()) {
+        ENDED.borrow_mut().entry(area.pointer).or_insert_with(|| area.stack.clone());
     }
 }
 

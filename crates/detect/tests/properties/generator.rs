@@ -67,7 +67,7 @@ struct World<'a, C> {
 /// Atomic locations: two granules.
 const ATOMICS: u64 = 0x1000;
 /// Plain data.
-const DATA: u64 = 0x2000;
+pub const DATA: u64 = 0x2000;
 
 pub fn execution(choices: &mut impl Choices, shape: &Shape) -> Vec<(ThreadId, Event)> {
     let mut world = World {

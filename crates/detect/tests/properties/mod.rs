@@ -219,3 +219,22 @@ proptest! {
         check_learning(&execution(&mut Given(choices.iter()), &Shape { values: true, ..SMALL }));
     }
 }
+
+/// So many threads read the data at some point of an execution that its records are summarised from there on.
+#[test]
+fn a_crowd_of_readers_hides_no_pair() {
+    for seed in 0..60 {
+        let mut trace = execution(&mut Seeded(seed), &Shape { events: 50, data: 1, ..SMALL });
+        let readers = (SMALL.threads as u32..).take(66).map(ThreadId);
+        let read = Event::Access {
+            site: 999,
+            address: generator::DATA,
+            size: 8,
+            write: false,
+        };
+        let at = seed as usize % (trace.len() / 2);
+        trace.splice(at..at, readers.clone().map(|reader| (reader, read)));
+        trace.splice(..0, readers.map(|reader| (ThreadId::MAIN, Event::Create(reader))));
+        check(&trace);
+    }
+}
