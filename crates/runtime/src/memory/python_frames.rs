@@ -11,13 +11,16 @@ use core::cell::Cell;
 use core::mem::MaybeUninit;
 use deadheat_wire::python::{LABEL, Label};
 use deadheat_wire::record::Record;
-use hashbrown::HashSet;
+use hashbrown::{HashMap, HashSet};
 
 /// The most Python frames of a stack, and the most C frames that are followed.
 const PYTHON_FRAMES: usize = 16;
 const C_FRAMES: usize = 128;
 
 static RECORDED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+
+/// The labels by a digest of their parts, which is much faster to compute.
+static KNOWN: Held<HashMap<u64, u64, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
 /// See [`Label::Layout`].
 static LAYOUT: Shared<Cell<u64>> = Shared::cell(0);
@@ -34,13 +37,29 @@ pub fn record_layout() {
 
 /// The label for these parts. It is the same in every run, and its meaning is recorded once.
 pub fn label(parts: [&[u8]; 2], number: u64, meaning: impl FnOnce() -> Label) -> u64 {
+    let digest = parts.iter().fold(number, |hash, part| digest(hash, part));
+    if let Some(known) = KNOWN.borrow().get(&digest) {
+        return *known;
+    }
     let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let start = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let label = (parts.iter().copied().flatten().fold(start, mix) % LABEL) | LABEL;
     if RECORDED.borrow_mut().insert(label) {
         report::write(&Record::Label(label, meaning()));
     }
+    KNOWN.borrow_mut().insert(digest, label);
     label
+}
+
+fn digest(start: u64, bytes: &[u8]) -> u64 {
+    let mix = |hash: u64, word: u64| {
+        let product = u128::from(hash ^ word ^ 0x243f_6a88_85a3_08d3) * 0x9e37_79b9_7f4a_7c15;
+        product as u64 ^ (product >> 64) as u64
+    };
+    let (words, rest) = bytes.as_chunks::<8>();
+    let last = rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte));
+    let words = words.iter().map(|word| u64::from_le_bytes(*word));
+    words.chain([last]).fold(mix(start, 0), mix)
 }
 
 impl Text {

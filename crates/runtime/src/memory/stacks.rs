@@ -7,6 +7,7 @@ use crate::base::python;
 use crate::thread::{Thread, table};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_wire::record::Stack;
 use hashbrown::HashMap;
 
@@ -133,15 +134,16 @@ fn walk_anew(hash: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usi
     stacks.walks.resize_with(if stacks.misses > WALKS { MORE_WALKS } else { WALKS }, || None);
     stacks.ways(hash).rotate_right(1);
     let mut walk = stacks.ways(hash)[0].take().unwrap_or_default();
-    let mut frames = ([0; DEPTH], 0);
-    let mut words = core::mem::take(&mut walk.words);
-    words.clear();
+    // A frame's return address is the last word that is read for it.
+    let (mut frames, mut slots, last_read) = (([0; DEPTH], 0), [0; DEPTH], Cell::new(0));
     let visit = |frame: Frame| {
-        frames.0[frames.1] = frame.pc;
+        (frames.0[frames.1], slots[frames.1]) = (frame.pc, last_read.get());
         frames.1 += 1;
     };
-    crate::memory::stack::frames_by(at, exact, bounds, depth, visit, |at, word| words.push((at, word)));
-    words.retain(|(_, word)| frames.0[1..frames.1].contains(word));
+    crate::memory::stack::frames_by(at, exact, bounds, depth, visit, |at, _| last_read.set(at));
+    let mut words = core::mem::take(&mut walk.words);
+    words.clear();
+    words.extend((1..frames.1).map(|frame| (slots[frame], frames.0[frame])));
     let number = stacks.intern(&frames.0[..frames.1]);
     *walk = Walk {
         at,
