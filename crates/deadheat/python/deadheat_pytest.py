@@ -149,6 +149,13 @@ class Plugin:
         self.status = 0
         self.message = ""
         self.threads = 1
+        self.bytecode_settings = sys.pycache_prefix, sys.dont_write_bytecode
+
+    def keep_bytecode(self, is_listing: bool) -> None:
+        """Each kind of run collects again. If no bytecode may be written beside the sources, the listing writes it beside this file."""
+        if os.environ.get("PYTHONDONTWRITEBYTECODE"):
+            sys.pycache_prefix = os.path.join(os.path.dirname(__file__), "bytecode")
+            sys.dont_write_bytecode = not is_listing
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # type: ignore[misc]
     def pytest_load_initial_conftests(self, early_config: Any, args: list[str]) -> Iterator[None]:
@@ -176,6 +183,7 @@ class Plugin:
 
     @pytest.hookimpl(tryfirst=True)  # type: ignore[misc]
     def pytest_runtestloop(self, session: Any) -> bool:
+        sys.pycache_prefix, sys.dont_write_bytecode = self.bytecode_settings
         option = session.config.option
         items = by_id(session.items)
         if option.deadheat_list:
@@ -229,4 +237,6 @@ if __name__ == "__main__":
         del sys.path[0]
     # Capturing by descriptors opens files that forked runs would share. The runtime itself reports faults.
     own = ["--capture=sys", "--tb=native", "-qq", "-p", "no:faulthandler"]
-    sys.exit(pytest.main(own + sys.argv[1:], plugins=[Plugin()]))
+    plugin = Plugin()
+    plugin.keep_bytecode(sys.argv[-1].startswith("--deadheat-list="))
+    sys.exit(pytest.main(own + sys.argv[1:], plugins=[plugin]))

@@ -242,3 +242,18 @@ fn threads_are_used_under_any_settings_or_dropped_with_a_reason() {
         ],
     );
 }
+
+#[test]
+fn runs_find_bytecode_although_none_may_be_written_beside_the_sources() {
+    let place = Place::new("python-bytecode");
+    build(&place, DEBIAN, "letters", LETTERS);
+    place.write("helper.py", "");
+    place.write(
+        "test_cached.py",
+        "import helper, letters, os\ndef test_cached(): assert os.path.exists(helper.__cached__)\n",
+    );
+    let mut tool = place.tool(&["test", "--pytest", "--python", DEBIAN]);
+    let output = tool.env("PYTHONDONTWRITEBYTECODE", "1").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(!place.join("__pycache__").exists());
+}
