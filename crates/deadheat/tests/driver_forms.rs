@@ -162,6 +162,15 @@ fn programs_from_sources_at_once() {
     }
 }
 
+/// Test frameworks use `__COUNTER__`, and gcc has nothing against that.
+#[test]
+fn a_warning_that_only_clang_has_fails_no_build() {
+    let place = Place::new();
+    fs::write(place.path("counter.cc"), "int number = __COUNTER__;\n").unwrap();
+    place.quiet("$CXX -pedantic -Werror -c counter.cc 2> warnings");
+    assert!(place.path("counter.o").exists());
+}
+
 #[test]
 fn objects_and_archives() {
     let place = Place::new();

@@ -335,16 +335,21 @@ fn is_lto(option: &str) -> bool {
 /// warnings stay, and an explicit `-Werror=NAME` of the user's comes later and wins.
 const GCC_ONLY_WARNS: &[&str] = &[
     "c++11-narrowing",
+    "c2y-extensions",
+    "cast-function-type-mismatch",
+    "deprecated-literal-operator",
     "ignored-optimization-argument",
     "implicit-function-declaration",
     "implicit-int",
     "incompatible-function-pointer-types",
     "int-conversion",
+    "missing-template-arg-list-after-template-kw",
     "register",
     "reserved-user-defined-literal",
     "return-mismatch",
     "unknown-warning-option",
     "unused-command-line-argument",
+    "vla-cxx-extension",
 ];
 
 /// What the compiler proper is told.
