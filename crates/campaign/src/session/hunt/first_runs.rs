@@ -11,7 +11,7 @@ use deadheat_confirm::ends::{Ends, Note};
 use deadheat_confirm::hang::PATIENCE;
 use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
 use deadheat_confirm::{Account, Baseline, Executor, Outcome, Run, RunError, Stage};
-use deadheat_planner::{Schedule, Scope, price};
+use deadheat_planner::{Cost, Schedule, Scope, price};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Policy;
 use std::time::{Duration, Instant};
@@ -22,8 +22,8 @@ pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// The lowest limit of later runs. A program that its test command had to kill gets no more.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
-/// The real seconds that one second of a price may take.
-const SLOWEST_MACHINE: u64 = 30;
+/// The real seconds that one second of a price may take. Five is the most that was measured, on a slow and busy machine.
+const SLOWEST_MACHINE: u64 = 8;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
@@ -251,9 +251,7 @@ impl Subject<'_> {
     /// Sets the time limit of further runs, once the baseline runs are made.
     pub(super) fn limit_runs(&self) {
         let patient = (self.first_runs.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
-        // The share cuts a run that is too long. The time limit must not come first, even on a slow and busy machine.
-        let of_share = Duration::from_secs(self.share.unwrap_or(0) * SLOWEST_MACHINE / price::SECOND);
-        let limit = patient.min(self.longest_allowed()).max(of_share.min(TEST_TIMEOUT));
+        let limit = not_before_share(patient.min(self.longest_allowed()), self.share);
         if self.has_baseline() {
             self.stage.set_limit(self.options.limit.unwrap_or(limit));
         }
@@ -284,5 +282,23 @@ fn fifo_runs(options: &Options, is_cheap: bool) -> usize {
         Extent::Detect => 1,
         _ if is_cheap => FIFO_RUNS,
         _ => FIFO_RUNS - 1,
+    }
+}
+
+/// The share cuts a run that is too long, which leaves its test checked. The time limit would leave it incomplete, so it must not come first.
+fn not_before_share(limit: Duration, share: Option<Cost>) -> Duration {
+    let of_share = Duration::from_secs(share.unwrap_or(0).saturating_mul(SLOWEST_MACHINE) / price::SECOND);
+    limit.max(of_share.min(TEST_TIMEOUT))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_large_share_raises_the_time_limit() {
+        let seconds = |share| not_before_share(MIN_LIMIT, share).as_secs();
+        let shares = [None, Some(price::PER_TEST), Some(price::SUITE_POOL), Some(Cost::MAX)];
+        assert_eq!(shares.map(seconds), [10, 10, 40, 300]);
     }
 }
