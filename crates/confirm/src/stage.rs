@@ -11,6 +11,7 @@ mod host;
 pub mod in_place;
 mod judging;
 mod place;
+mod residue;
 mod scenarios;
 mod serial;
 mod serving;

@@ -14,7 +14,9 @@ use std::sync::Arc;
 /// `START` precedes the first thread. `ONE` and `OTHER` run beside each other, with scheduling points around them, and `END` follows.
 const FRAME: &str = r#"
 #define _GNU_SOURCE
+#include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -23,6 +25,7 @@ const FRAME: &str = r#"
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/inotify.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -356,6 +359,28 @@ fn what_test_frameworks_do_needs_no_other_process() {
             ],
         ),
         ("interrupt", ["signal(SIGINT, jump)", "", "", ""]),
+        (
+            "moved",
+            ["", r#"if (access("data", 0) || chdir("/")) return 9"#, "", ""],
+        ),
+        (
+            "watched",
+            [
+                "",
+                r#"fd = inotify_init(); n = inotify_rm_watch(fd, inotify_add_watch(fd, ".", IN_CREATE))"#,
+                "",
+                "",
+            ],
+        ),
+        (
+            "socket",
+            [
+                "",
+                "poll(&(struct pollfd){socket(AF_INET, SOCK_DGRAM, 0), POLLIN}, 1, 1000)",
+                "",
+                "",
+            ],
+        ),
         (
             "written",
             ["", "n = open(\"new\", O_CREAT | O_EXCL | O_WRONLY, 0600)", "", ""],

@@ -323,6 +323,56 @@ fn a_connection_of_one_run_is_not_there_for_the_next_one() {
     assert!(served > 0, "{served}");
 }
 
+/// Its argument says what it does: `w` writes a file, `l` loads its library again, and `r` and `b` connect to a fixed port, with and without reusing it.
+const LEAVES_RESIDUE: &str = r#"
+#include <arpa/inet.h>
+#include <dlfcn.h>
+#include <stdio.h>
+#include <unistd.h>
+extern int value;
+int main(int count, char **words) {
+    char what = *words[1];
+    if (what == 'w') return fclose(fopen("made", "wx")) + value;
+    if (what == 'l') return dlsym(dlopen("./below/../libvalue.so", RTLD_NOW), "value") != &value;
+    struct sockaddr_in at = {AF_INET, htons(4711), {htonl(INADDR_LOOPBACK)}};
+    int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0), reuses = what == 'r';
+    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &reuses, sizeof reuses);
+    if (bind(listener, (void *)&at, sizeof at) || listen(listener, 1) || connect(client, (void *)&at, sizeof at)) return 9;
+    return close(accept(listener, 0, 0));
+}
+"#;
+
+#[test]
+fn a_server_is_started_again_only_for_a_run_that_could_notice_the_earlier_ones() {
+    let place = Place::new("residue");
+    std::fs::write(place.0.join("program.c"), "int value;").expect("a file");
+    place.compile(&["-shared", "-fPIC", "-o", "libvalue.so"]);
+    std::fs::write(place.0.join("program.c"), LEAVES_RESIDUE).expect("a file");
+    place.compile(&["-fPIC", "-L.", "-lvalue", "-Wl,-rpath,$ORIGIN", "-o", "leaves"]);
+    for is_in_place in [false, true] {
+        let host = Arc::new(Host::default());
+        let servers_after = |what: &str| {
+            let mut program = Program::find(place.0.join("leaves").as_os_str(), vec![what.into()]).expect("a program");
+            program.directory.clone_from(&place.0);
+            let options = StageOptions {
+                host: Some(host.clone()),
+                ..StageOptions::default()
+            };
+            let stage = Stage::new(program, options).expect("a stage");
+            if !is_in_place {
+                stage.keep_kernel_threads();
+            }
+            let ends = [(); 3].map(|()| stage.executor().run(&detection()).expect("a run").end);
+            assert_eq!(ends, [End::Exit(0); 3], "{what}");
+            (stage.isolation.own_network(), host.servers_started())
+        };
+        if !servers_after("w").0 {
+            return;
+        }
+        assert_eq!(["w", "l", "r", "b"].map(|what| servers_after(what).1), [1, 2, 2, 5]);
+    }
+}
+
 /// Two mutexes, one after the other, in blocks of which the second has the first one's address or not, as the input says.
 const REUSES: &str = r#"
 #include <pthread.h>

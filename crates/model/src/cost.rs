@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 /// A cost, in units of about a microsecond.
 pub type Cost = u64;
 
+/// What any run of a Python test costs: pytest sets it up, and the interpreter's heap is restored.
+const INTERPRETER_START: Cost = 5_000;
+
 /// What all processes of a run did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
@@ -16,6 +19,10 @@ pub struct Counts {
     pub threads: u64,
     /// Its processes, if it cannot be made in place: there are several, or one asks the kernel for its threads.
     pub processes: u64,
+    /// It has left connections behind that its next run could notice, so the program must be started again.
+    pub needs_restart: bool,
+    /// It is a Python interpreter, most of whose work is not counted.
+    pub is_interpreted: bool,
     /// Scheduling points.
     pub steps: u64,
     /// Thread switches.
@@ -53,20 +60,22 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 20] = [
+        let terms: [(u64, [u64; 2]); 22] = [
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
-            // Packets leave state in the run's network, so the program is started again for each such run.
-            (self.rare.connections.min(1), [6_000_000 + 200 * self.sites; 2]),
+            (self.needs_restart.into(), [6_000_000 + 200 * self.sites; 2]),
+            (self.rare.connections, [50_000; 2]),
             (self.threads, [30_000, 40_000]),
+            // The stacks and the state of many threads do not stay in the processor's caches.
+            (self.threads.saturating_sub(8), [60_000, 140_000]),
             (self.steps, [60, 200]),
             (self.switches, [500, 1_000]),
             (self.back_edges, [8, 16]),
             (self.sites / 2, [1, 1]),
             (self.atomics, [1_500, 1_500]),
-            (work.allocations, [80, 120]),
+            (work.allocations, [180, 220]),
             (work.allocated_bytes / 16, [3, 10]),
-            (work.slow_checks, [3, 30]),
+            (work.slow_checks, [3, 45]),
             (work.watched_accesses, [200, 200]),
             (work.range_bytes / 16, [1, 3]),
             (work.transfers, [2_000, 2_000]),
@@ -77,6 +86,10 @@ impl Counts {
             (self.rare.opened_libraries, [1_500_000; 2]),
         ];
         let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
-        products.into_iter().fold(0, u64::saturating_add) / 1000
+        let counted = products.into_iter().fold(0, u64::saturating_add) / 1000;
+        match self.is_interpreted {
+            true => INTERPRETER_START + counted * 5 / 2,
+            false => counted,
+        }
     }
 }

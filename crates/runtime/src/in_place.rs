@@ -269,6 +269,11 @@ impl Driver {
         self.layer().lacks_arguments
     }
 
+    /// Whether the last run has changed the working directory. The caller must then change it back.
+    pub fn take_move(&mut self) -> bool {
+        core::mem::take(&mut self.layer().descriptors.has_moved)
+    }
+
     /// Makes the file at this path, which ends in NUL, the standard input.
     pub fn set_input(&mut self, input: &'static [u8]) {
         self.layer().descriptors.set_input(input);

@@ -11,6 +11,7 @@ pub mod launches;
 pub mod observations;
 pub mod own_ids;
 pub mod peer;
+pub mod residue;
 pub mod rest;
 pub mod signals;
 pub mod timers;

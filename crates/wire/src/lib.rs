@@ -33,6 +33,7 @@ pub mod plan;
 pub mod python;
 pub mod record;
 pub mod released;
+pub mod residue;
 pub mod scenario;
 pub mod server;
 pub mod sites;

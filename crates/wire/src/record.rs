@@ -136,6 +136,8 @@ pub enum Record {
     AtomicVariables(u64),
     /// What a process did beside its [`Record::Work`].
     RareWork(deadheat_model::work::RareWork),
+    /// The process has made a call that could notice this. It is written once.
+    MayNotice(crate::residue::Residue),
 }
 
 /// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.

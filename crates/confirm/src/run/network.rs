@@ -26,6 +26,9 @@ const DOORS: [&str; 11] = [
     "res_search",
 ];
 
+/// The most connections in `TIME_WAIT` that a run may find. The kernel has about 28,000 ports to choose from.
+const MAX_WAITING: u64 = 1000;
+
 /// Whether the program with these records may use a network.
 pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
     may_start_processes(program, records) || imports_any(program, records, &DOORS)
@@ -37,12 +40,29 @@ fn may_start_processes(program: &Path, records: &Records) -> bool {
     records.processes.len() != 1 || others || imports_any(program, records, &STARTS)
 }
 
-/// Whether a packet has passed in the private network of this process. Only packets leave state, such as a connection in
-/// `TIME_WAIT`, that outlives the processes of a run.
-pub(crate) fn was_used(pid: u32) -> bool {
-    let devices = std::fs::read_to_string(format!("/proc/{pid}/net/dev")).unwrap_or_default();
-    let loopback = devices.lines().find_map(|line| line.trim_start().strip_prefix("lo:"));
-    loopback.is_none_or(|counts| counts.split_whitespace().any(|count| count != "0"))
+/// What the runs so far have left in a private network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remains {
+    Nothing,
+    /// A few connections in `TIME_WAIT`.
+    Ports,
+    /// Sockets that are still closing, or so many connections that ports become scarce.
+    More,
+}
+
+/// What is left in the private network of this process. Only TCP leaves state that outlives the processes of a run.
+pub(crate) fn remains(pid: u32) -> Remains {
+    let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/net/{name}")).unwrap_or_default();
+    let count = |text: &str, protocol: &str, name: &str| -> Option<u64> {
+        let line = text.lines().find_map(|line| line.strip_prefix(protocol))?;
+        line.split_whitespace().skip_while(|word| *word != name).nth(1)?.parse().ok()
+    };
+    let (sockets, of_ipv6) = (read("sockstat"), count(&read("sockstat6"), "TCP6:", "inuse"));
+    match (count(&sockets, "TCP:", "inuse"), of_ipv6.unwrap_or(0), count(&sockets, "TCP:", "tw")) {
+        (Some(0), 0, Some(0)) => Remains::Nothing,
+        (Some(0), 0, Some(..MAX_WAITING)) => Remains::Ports,
+        _ => Remains::More,
+    }
 }
 
 /// Whether the program or one of its libraries calls one of these functions. A file that cannot be read may.

@@ -61,12 +61,14 @@ impl Pool {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An idle server of this kind, if possible one whose worker has last served the stage with this number.
-    pub(crate) fn take(&self, kind: &Kind, stage: u64) -> Option<Server> {
+    /// An idle server of this kind that `suits`, if possible one whose worker has last served the stage with this number.
+    pub(crate) fn take(&self, kind: &Kind, stage: u64, suits: impl Fn(&Server) -> bool) -> Option<Server> {
         let mut idle = self.idle();
         let has_served = |server: &Server| server.worker.as_ref().is_some_and(|(worker, _)| worker.stage == stage);
-        let at = idle.iter().position(|(own, server)| has_served(server) && own == kind);
-        let at = at.or_else(|| idle.iter().position(|(own, _)| own == kind))?;
+        let at = idle
+            .iter()
+            .position(|(own, server)| has_served(server) && suits(server) && own == kind);
+        let at = at.or_else(|| idle.iter().position(|(own, server)| suits(server) && own == kind))?;
         idle.remove(at).map(|(_, server)| server)
     }
 

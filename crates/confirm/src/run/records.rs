@@ -161,6 +161,8 @@ pub struct Records {
     pub lock_words: Vec<u64>,
     /// See [`Record::TriesLocks`].
     pub tries_locks: bool,
+    /// See [`Record::MayNotice`].
+    pub may_notice: std::collections::BTreeSet<deadheat_wire::residue::Residue>,
     /// The sum of [`Record::AtomicVariables`].
     pub atomic_variables: u64,
     /// The sum of [`Record::RareWork`].
@@ -343,6 +345,7 @@ impl Records {
                 self.rare_work.opened_libraries += rare.opened_libraries;
             }
             Record::RepeatedSteps(count) => self.repeated_steps += count,
+            Record::MayNotice(residue) => _ = self.may_notice.insert(residue),
             Record::TriesLocks => self.tries_locks = true,
             Record::Work(work) => self.work.push(work),
             Record::Used(record) => self.used.push(Of { process, record }),

@@ -2,7 +2,7 @@
 //!
 //! It is used where that changes nothing but the time: the program has no client and is not prepared by a command, and
 //! the files and the network that it sees are those of every run. The last is looked at
-//! after each run: a server is ended once a packet has passed, and overlays that a run has changed are replaced ([`Overlays`]).
+//! after each run: overlays that a run has changed are replaced ([`Overlays`]), and a server is ended if more than a [`Residue`] is left.
 //! Without overlays, the server has one working copy for its runs, which is made again after a change ([`Watch`]).
 //!
 //! A run of a server can become a server itself, at a checkpoint. Until it is left, that one makes the runs.
@@ -12,12 +12,15 @@
 use crate::run::StopReason;
 use crate::run::fresh_overlays::Overlays;
 use crate::run::isolation::Isolation;
-use crate::run::{network, processes};
+use crate::run::network::{self, Remains};
+use crate::run::processes;
 use crate::run::prepared::Prepared;
 use crate::run::scratch::RunDirectory;
 use crate::run::watch::Watch;
 use crate::run::worker::Worker;
 use deadheat_wire::server::{HELLO, LONGEST};
+use deadheat_wire::residue::Residue;
+use std::collections::BTreeSet;
 use std::fs::{DirEntry, File};
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -58,6 +61,8 @@ pub(crate) struct Server {
     pub worker: Option<(Worker, Prepared)>,
     /// Its runs may see files as they were at any time since then.
     pub since: SystemTime,
+    /// What its earlier runs have left.
+    pub residue: BTreeSet<Residue>,
     overlays: Overlays,
     /// Its working copy, where there are no overlays.
     copy: Option<Watch>,
@@ -103,6 +108,7 @@ impl Server {
             checkpoint: None,
             worker: None,
             since,
+            residue: BTreeSet::new(),
             overlays: Overlays::default(),
             copy: None,
             own_network,
@@ -269,11 +275,23 @@ impl Server {
         self.own.socket.set_read_timeout(None)
     }
 
-    /// Whether a further run would find the files and the network that the first one found.
+    /// Whether a further run would find the files and the network that the first one found, apart from its known residue.
     pub(crate) fn unchanged(&self) -> bool {
         self.overlays.are_unchanged()
             && self.copy.as_ref().is_none_or(Watch::is_unchanged)
-            && !(self.own_network && network::was_used(self.child.id()))
+            && match self.network() {
+                Remains::Nothing => true,
+                Remains::Ports => self.residue.contains(&Residue::Ports),
+                Remains::More => false,
+            }
+    }
+
+    /// What its runs have left in its network.
+    pub(crate) fn network(&self) -> Remains {
+        match self.own_network {
+            true => network::remains(self.child.id()),
+            false => Remains::Nothing,
+        }
     }
 }
 

@@ -230,7 +230,7 @@ impl Stage {
             // Nobody would notice that the start-up prepares files for its run.
             return Err(io::ErrorKind::Unsupported.into());
         }
-        let hired = self.hire(&key.0).map_err(io::Error::other)?;
+        let hired = self.hire(&key.0, true).map_err(io::Error::other)?;
         let mut hired = hired.ok_or(io::ErrorKind::Unsupported)?;
         let Hired {
             server, place, command, ..

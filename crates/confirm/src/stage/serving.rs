@@ -9,9 +9,12 @@ use crate::run::server::{self, Served, Server};
 use crate::run::working_copy;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::Module;
+use deadheat_wire::residue::Residue;
 use deadheat_wire::server::{MAGIC, Patches};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Instant, SystemTime};
 
@@ -27,6 +30,8 @@ pub(super) struct Serving {
     pub served: AtomicU64,
     /// The servers that a run left unusable.
     lost: AtomicU64,
+    /// See [`super::residue`].
+    pub avoided: Mutex<BTreeSet<Residue>>,
     pub in_place: super::in_place::state::Experience,
 }
 
@@ -126,11 +131,12 @@ impl Stage {
         }
     }
 
-    /// An idle server of this kind, or a new one.
-    pub(super) fn find_server(&self, kind: &Kind) -> Option<Server> {
+    /// An idle server of this kind, or a new one. The server of a checkpoint must have no residue, since its runs are not examined for that.
+    pub(super) fn find_server(&self, kind: &Kind, is_for_checkpoint: bool) -> Option<Server> {
+        let suits = |server: &Server| server.residue.is_empty() || !is_for_checkpoint && self.accepts_residue_of(server);
         // Where runs share their files, one may have replaced the working directory.
         let is_usable = |server: &Server| self.isolation.same_files() || server.works_in(&self.program.directory);
-        let idle = self.host.servers.take(kind, self.number).filter(is_usable);
+        let idle = self.host.servers.take(kind, self.number, suits).filter(is_usable);
         let server = idle.or_else(|| self.serving.pays().then(|| self.new_server(kind)).flatten())?;
         if let Ok(mut usage) = self.usage.lock() {
             usage.since = usage.since.min(server.since);
@@ -149,14 +155,14 @@ impl Stage {
     }
 
     /// A server for a run of this plan, and the files of that run; none if the run is to be started by itself.
-    pub(super) fn hire(&self, plan: &Plan) -> Result<Option<Hired>, RunError> {
+    pub(super) fn hire(&self, plan: &Plan, is_for_checkpoint: bool) -> Result<Option<Hired>, RunError> {
         if !self.serves() || plan.version != deadheat_wire::VERSION {
             return Ok(None);
         }
         self.check_files()?;
         let mut place = self.place_without_copy(Some(plan))?;
         let kind = self.kind(plan);
-        let Some(server) = self.find_server(&kind) else {
+        let Some(server) = self.find_server(&kind, is_for_checkpoint) else {
             return Ok(None);
         };
         let command = self.command(&server, &mut place);
@@ -177,7 +183,7 @@ impl Stage {
 
     /// Has a server make a run; none if that did not work and the run is to be started by itself.
     pub(super) fn by_server(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
-        let Some(Hired { mut server, kind, place, command }) = self.hire(plan)? else {
+        let Some(Hired { mut server, kind, place, command }) = self.hire(plan, false)? else {
             return Ok(None);
         };
         let [mut stdout, mut stderr] = place.outputs();
@@ -197,6 +203,10 @@ impl Stage {
             self.serving.is_open.store(false, Relaxed);
             return Ok(None);
         }
+        if self.is_disturbed(&server, &run.records) {
+            drop((server, place));
+            return self.by_server(plan);
+        }
         self.serving.served.fetch_add(1, Relaxed);
         self.give_back(kind, server, &run.records);
         Ok(Some(run))
@@ -205,6 +215,7 @@ impl Stage {
     /// Keeps a server for further runs if the run with these records has left it usable. The run must have been judged, since a check
     /// command reads the server's working copy, and may change it.
     pub(super) fn give_back(&self, kind: Kind, mut server: Server, records: &Records) {
+        self.keep_residue(&mut server, records);
         let usable = match server.unchanged() || self.renew_overlays(&mut server, records) {
             true => Some(server),
             false => self.with_fresh_copy(server),
@@ -218,9 +229,7 @@ impl Stage {
 
     /// Gives the server fresh overlays after a run with these records, which is cheaper than a new server. Returns whether it is usable.
     pub(super) fn renew_overlays(&self, server: &mut Server, records: &Records) -> bool {
-        // The loader knows a library by its device, which a fresh overlay changes. `dlopen` could then load it a second time.
-        let mut libraries = records.libraries(0).map(|(path, _)| Path::new(path));
-        let may_load_twice = libraries.any(|path| path != self.program.file && server.covers(path));
+        let may_load_twice = self.has_covered_library(server, records) && !server.residue.contains(&Residue::Libraries);
         self.program.chosen.files.is_empty()
             && records.ended.is_some()
             && !may_load_twice

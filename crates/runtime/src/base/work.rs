@@ -101,6 +101,11 @@ pub fn transfer(read: isize) {
     });
 }
 
+/// The runtime has examined all descriptors, which costs about as much as this many transfers.
+pub fn scan_of_descriptors() {
+    count(|work| work.transfers += 15);
+}
+
 /// Counts a rare event.
 #[inline(always)]
 pub fn count_rare(counter: impl FnOnce(&mut RareWork) -> &mut u64) {

@@ -160,13 +160,17 @@ impl Layer {
             0
         };
         let duplicates = number == SYS_fcntl && matches!(request as i32, F_DUPFD | F_DUPFD_CLOEXEC);
+        // The runtime asks this of every descriptor to find the run's connections.
+        if (number == SYS_getsockopt || u64::from(request) == TIOCOUTQ) && descriptors.is_hidden(fd) {
+            return Some(-(EBADF as isize));
+        }
         let is_undone = match number {
             SYS_close => match descriptors.close(fd) {
                 Some(result) => return Some(result),
                 None => false,
             },
             SYS_eventfd2 | SYS_epoll_create | SYS_epoll_create1 | SYS_timerfd_create | SYS_memfd_create
-            | SYS_inotify_init1 => {
+            | SYS_inotify_init | SYS_inotify_init1 => {
                 return Some(descriptors.opened(call()));
             }
             SYS_socket | SYS_accept | SYS_accept4 => {
@@ -198,7 +202,7 @@ impl Layer {
                 true
             }
             SYS_ioctl if [FIONBIO, FIOCLEX].contains(&request.into()) => descriptors.changes(fd),
-            SYS_flock => descriptors.changes(fd),
+            SYS_flock | SYS_inotify_rm_watch => descriptors.changes(fd),
             SYS_fstat | SYS_fstatfs | SYS_poll | SYS_ppoll | SYS_select | SYS_pselect6 => return Some(call()),
             SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_lseek | SYS_getdents64 | SYS_fadvise64 => true,
             SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_ftruncate | SYS_fallocate | SYS_fsync
@@ -252,7 +256,8 @@ impl Layer {
                 arguments[0] = getpid() as usize
             }
             SYS_prlimit64 if a == 0 => self.space.spend(),
-            SYS_chdir | SYS_fchdir | SYS_umask | SYS_setrlimit | SYS_membarrier => self.space.spend(),
+            SYS_chdir | SYS_fchdir => self.descriptors.has_moved = true,
+            SYS_umask | SYS_setrlimit | SYS_membarrier => self.space.spend(),
             _ => return None,
         }
         // SAFETY: the caller's promise.

@@ -26,6 +26,8 @@ pub struct Descriptors {
     is_event_used: bool,
     /// The run may have changed files or used the network.
     pub has_reached_outside: bool,
+    /// The run has changed its working directory.
+    pub has_moved: bool,
     /// A standard descriptor was closed, duplicated or changed, so that all must be opened again.
     are_replaced: bool,
     /// Which standard files may differ from fresh ones.
@@ -69,6 +71,11 @@ impl Descriptors {
 
     pub fn set_input(&mut self, input: &'static [u8]) {
         (self.input, self.are_replaced) = (Some(input), true);
+    }
+
+    /// Whether this is the layer's own descriptor.
+    pub fn is_hidden(&self, fd: i32) -> bool {
+        fd == self.hidden
     }
 
     /// The run makes a call on this descriptor.
@@ -127,7 +134,12 @@ impl Descriptors {
 
     /// Copies the state of the standard files, if the run has no other and has changed nothing outside.
     pub fn save(&mut self, pool: &mut Pool) -> Option<Files> {
-        if self.has_reached_outside || self.are_replaced || self.is_event_used || !self.created.is_empty() {
+        if self.has_reached_outside
+            || self.has_moved
+            || self.are_replaced
+            || self.is_event_used
+            || !self.created.is_empty()
+        {
             return None;
         }
         let mut read = |fd: usize| {

@@ -8,11 +8,12 @@ use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::detect::observe;
 use crate::os::file_changes::{self, Change};
-use crate::os::usage;
+use crate::os::{residue, usage};
 use alloc::format;
 use alloc::string::String;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
+use deadheat_wire::residue::Residue;
 use deadheat_wire::usage::FileUse;
 use libc::{AT_FDCWD, c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};
 
@@ -192,10 +193,15 @@ fn keyed(key: c_int) -> Option<String> {
 interpose! {
     fn bind(t; fd: c_int, address: *const c_void, len: c_uint) -> c_int {
         let result = real!(bind: fn(c_int, *const c_void, c_uint) -> c_int)(fd, address, len);
-        if result < 0 && crate::base::sys::errno() == libc::EADDRINUSE && !crate::os::inside::own_network() {
-            let field = |number: usize| address.cast::<u16>().add(number).read_unaligned();
-            if matches!(field(0).into(), libc::AF_INET | libc::AF_INET6) {
-                file_changes::shared(format!("port {}", u16::from_be(field(1))));
+        let is_taken = result < 0 && crate::base::sys::errno() == libc::EADDRINUSE;
+        let field = |number: usize| address.cast::<u16>().add(number).read_unaligned();
+        if (result == 0 || is_taken) && matches!(field(0).into(), libc::AF_INET | libc::AF_INET6) {
+            let port = u16::from_be(field(1));
+            if is_taken && !crate::os::inside::own_network() {
+                file_changes::shared(format!("port {port}"));
+            }
+            if (is_taken || port != 0 && !residue::reuses_ports(fd)) && residue::is_stream(fd) {
+                residue::may_notice(Residue::Ports);
             }
         }
         crate::os::invocation::note_bound(fd);

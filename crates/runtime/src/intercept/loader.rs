@@ -137,6 +137,7 @@ fn keep_free(range: Range<u64>) {
 interpose! {
     fn dlopen(t; file: *const c_char, flags: c_int) -> *mut c_void {
         if !file.is_null() {
+            crate::os::residue::may_notice(deadheat_wire::residue::Residue::Libraries);
             usage::library(file);
         }
         let caller = t.frame.get().pc;

@@ -209,6 +209,10 @@ interpose! {
     }
     fn connect(t; fd: c_int, address: *const c_void, len: u32) -> c_int {
         crate::os::invocation::note_connection(address, len);
-        connect_to(t, fd, address, len)
+        let result = connect_to(t, fd, address, len);
+        if result < 0 && crate::base::sys::errno() == libc::EADDRNOTAVAIL {
+            crate::os::residue::may_notice(deadheat_wire::residue::Residue::Ports);
+        }
+        result
     } recorded { crate::os::invocation::note_connection(address, len) }
 }

@@ -182,8 +182,9 @@ fn in_flight() -> bool {
         unsafe { sys!(libc::SYS_ioctl, fd, libc::TIOCOUTQ, &raw mut bytes) == 0 && bytes > 0 }
     };
     let own = crate::os::rest::numbers_in("/proc/self/fd\0");
+    crate::base::work::scan_of_descriptors();
     own.into_iter()
-        .any(|fd| is_internet(fd as i32) && unconfirmed(fd as i32))
+        .any(|fd| fd > 2 && unconfirmed(fd as i32) && is_internet(fd as i32))
 }
 
 /// The descriptors in a set; none if it cannot be told.

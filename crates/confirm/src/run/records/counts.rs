@@ -2,6 +2,7 @@
 
 use super::Records;
 use deadheat_model::cost::Counts;
+use deadheat_wire::residue::Residue;
 use deadheat_wire::usage::Use;
 
 impl Records {
@@ -16,6 +17,8 @@ impl Records {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
             rare: self.rare_work,
+            needs_restart: self.rare_work.connections > 0 && self.may_notice.contains(&Residue::Ports),
+            is_interpreted: !self.labels.is_empty(),
             processes: Some((self.processes.len() + self.helpers.len()) as u64)
                 .filter(|count| *count > 1 || self.used.iter().any(|used| shows_threads(used)))
                 .unwrap_or(0),

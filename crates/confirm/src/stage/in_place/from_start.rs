@@ -19,7 +19,7 @@ impl Stage {
     pub(super) fn by_servers_worker(&self, plan: &Plan, begin: Begin) -> Result<Option<Run>, RunError> {
         self.check_files()?;
         let (kind, so_far) = (self.kind(plan), &self.serving.in_place);
-        let Some(mut server) = self.find_server(&kind) else {
+        let Some(mut server) = self.find_server(&kind, false) else {
             return Ok(None);
         };
         let has_start_up = begin == Begin::Anywhere && so_far.has_start_up.load(Relaxed);
@@ -28,6 +28,10 @@ impl Stage {
             Some((worker, place)) => self.await_worker(worker, place, plan)?,
             None => self.failed_attempt(),
         };
+        if (attempt.run.as_ref()).is_some_and(|run| self.is_disturbed(&server, &run.records)) {
+            drop((worker, server));
+            return self.by_servers_worker(plan, begin);
+        }
         so_far
             .has_start_up
             .fetch_and(!attempt.has(answer::NO_START_UP), Relaxed);

@@ -167,6 +167,9 @@ impl AddressSpace {
             return None;
         }
         self.refresh();
+        if self.is_spent() {
+            return None;
+        }
         self.permit_reading();
         let unused = region::unused();
         let (list, mut count) = (pool.room::<Page>(self.pages.written().len()), 0);

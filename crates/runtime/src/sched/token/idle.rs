@@ -117,6 +117,8 @@ impl Scheduler {
             switches: self.trail.switched.get(),
             back_edges: self.iterations.get(),
             processes: 0,
+            needs_restart: false,
+            is_interpreted: crate::base::python::is_on(),
             sites: 0,
             atomics: crate::base::work::atomic_variables(),
             work: crate::base::work::total(),

@@ -1,0 +1,47 @@
+//! Reports the calls that could notice a [`Residue`] of earlier runs.
+
+use crate::base::held::Shared;
+use crate::base::report;
+use crate::base::sys::sys;
+use core::cell::Cell;
+use deadheat_wire::record::Record;
+use deadheat_wire::residue::Residue;
+
+/// A bit for each kind that was reported.
+static REPORTED: Shared<Cell<u8>> = Shared::cell(0);
+
+/// The running thread makes such a call.
+pub fn may_notice(residue: Residue) {
+    let bit = 1 << residue as u8;
+    if REPORTED.replace(REPORTED.get() | bit) & bit == 0 {
+        report::write(&Record::MayNotice(residue));
+    }
+}
+
+/// Whether the socket asks to reuse addresses or ports.
+pub fn reuses_ports(fd: i32) -> bool {
+    [libc::SO_REUSEADDR, libc::SO_REUSEPORT]
+        .into_iter()
+        .any(|name| option(fd, name) != 0)
+}
+
+/// Whether its connections leave anything behind.
+pub fn is_stream(fd: i32) -> bool {
+    option(fd, libc::SO_TYPE) == libc::SOCK_STREAM
+}
+
+fn option(fd: i32, name: i32) -> i32 {
+    let (mut value, mut size) = (0i32, 4u32);
+    // SAFETY: a buffer of this size.
+    unsafe {
+        sys!(
+            libc::SYS_getsockopt,
+            fd,
+            libc::SOL_SOCKET,
+            name,
+            &raw mut value,
+            &raw mut size
+        )
+    };
+    value
+}
