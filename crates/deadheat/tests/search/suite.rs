@@ -390,10 +390,17 @@ fn a_test_whose_runs_need_a_new_network_or_a_new_process_pays_for_that() {
         let price = report["stats"]["price"]["spent_seconds"].as_f64().unwrap();
         price / report["tests"][0]["runs"].as_f64().unwrap()
     };
-    let connect = "struct sockaddr_in to = {AF_INET, htons(9), {htonl(INADDR_LOOPBACK)}};
-        connect(socket(AF_INET, SOCK_DGRAM, 0), (void *)&to, sizeof to)";
+    let connect = |port: u16| {
+        format!(
+            "struct sockaddr_in at = {{AF_INET, htons({port}), {{htonl(INADDR_LOOPBACK)}}}}; socklen_t size = sizeof at;
+            int listener = socket(AF_INET, SOCK_STREAM, 0);
+            bind(listener, (void *)&at, size); listen(listener, 1); getsockname(listener, (void *)&at, &size);
+            connect(socket(AF_INET, SOCK_STREAM, 0), (void *)&at, size)"
+        )
+    };
     let plain = spent("search-cost-plain", "");
-    assert!(spent("search-cost-network", connect) > 4.0 * plain);
+    assert!(spent("search-cost-any-port", &connect(0)) < 2.0 * plain);
+    assert!(spent("search-cost-fixed-port", &connect(47110)) > 4.0 * plain);
     assert!(spent("search-cost-status", r#"fopen("/proc/self/status", "r")"#) > 2.0 * plain);
 }
 

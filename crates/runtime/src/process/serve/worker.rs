@@ -180,10 +180,12 @@ fn run(driver: &mut Driver, setup: &mut Setup, working_directory: &[u8]) -> (u32
     let (asked, (input, strings)) = (mailbox().flags.load(Relaxed), command());
     let (key, shared_key) = (mailbox().key.load(Relaxed), mailbox().shared_key.load(Relaxed));
     let has_moved = driver.take_move();
-    // SAFETY: a terminated path.
-    let enter = || unsafe { sys!(libc::SYS_chdir, working_directory.as_ptr()) } == 0;
-    if (has_moved || asked & request::NEW_FILES != 0) && !enter() && has_moved {
-        exit_group(settings::REFUSED);
+    if has_moved || asked & request::NEW_FILES != 0 {
+        // SAFETY: a terminated path.
+        let has_entered = unsafe { sys!(libc::SYS_chdir, working_directory.as_ptr()) } == 0;
+        if has_moved && !has_entered {
+            exit_group(settings::REFUSED);
+        }
     }
     if asked & request::NEW_COMMAND != 0 {
         driver.set_input(input);
