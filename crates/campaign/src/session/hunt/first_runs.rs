@@ -22,7 +22,7 @@ pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// The lowest limit of later runs. A program that its test command had to kill gets no more.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
-/// The real seconds that one second of a price may take. Five is the most that was measured, on a slow and busy machine.
+/// The real seconds that one second of a price may take. A slow and busy machine usually needs two to five.
 const SLOWEST_MACHINE: u64 = 8;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
