@@ -15,6 +15,8 @@ static void *reads(void *p)
 {
     int sum = strncmp(shared.text, "abc", INT_MAX); // RACE!(a)
     sum += strncmp("abc", shared.text, limit);      // RACE!(b)
+    sum += !memchr(shared.text, 'c', limit);        // RACE!(c)
+    sum += strnlen(shared.text, limit);             // RACE!(d)
     result = sum;
     return p;
 }
@@ -24,6 +26,6 @@ int main(void)
     pthread_t t;
     pthread_create(&t, 0, reads, 0);
     shared.count = 1;
-    shared.text[0] = 'x'; // RACE!(a) RACE!(b)
+    shared.text[0] = 'x'; // RACE!(a) RACE!(b) RACE!(c) RACE!(d)
     return pthread_join(t, 0);
 }

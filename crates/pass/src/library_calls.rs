@@ -140,9 +140,14 @@ impl Call<'_> {
         Extent::Dynamic(self.argument(n))
     }
 
-    /// At most as many bytes of a string as another argument says. A large limit (`INT_MAX`) means the whole string, so it
-    /// is measured then. Under a small limit it may lack a terminator, and measuring could read further than the call does.
+    /// At most as many bytes of a string as another argument says.
     fn string_at_most(&self, string: u32, limit: u32) -> Extent {
+        self.until_byte(string, limit, None)
+    }
+
+    /// The bytes up to the first `byte`, or the terminator, within a limit. A large limit (`INT_MAX`) often stands for none, so they are
+    /// measured then. Under a small limit a string may lack a terminator, and measuring could read further than the call does.
+    fn until_byte(&self, string: u32, limit: u32, byte: Option<Value>) -> Extent {
         const LARGE: u64 = 4096;
         let (ir, limit) = (self.ir, self.argument(limit));
         if constant(limit).is_some_and(|bytes| bytes < LARGE) {
@@ -151,7 +156,10 @@ impl Call<'_> {
         ir.position(self.call, self.call);
         let is_large = ir.compare(LLVMIntPredicate::LLVMIntUGE, limit, ir.int(LARGE));
         let measured = ir.select(is_large, ir.add(limit, ir.int(u64::MAX)), ir.int(0));
-        let length = crate::plain_body::bounded_length(ir, self.argument(string), measured);
+        let length = match byte {
+            Some(byte) => crate::plain_body::bytes_before(ir, self.argument(string), byte, measured),
+            None => crate::plain_body::bounded_length(ir, self.argument(string), measured),
+        };
         Extent::Dynamic(ir.select(is_large, ir.add(length, ir.int(1)), limit))
     }
 
@@ -189,7 +197,7 @@ impl Call<'_> {
                 self.read(0, self.bytes(2));
                 self.write(1, self.bytes(2));
             }
-            "strnlen" | "strndup" | "__strndup" if self.shaped("pn") => self.may_read(0, self.at_most(1)),
+            "strnlen" | "strndup" | "__strndup" if self.shaped("pn") => self.may_read(0, self.string_at_most(0, 1)),
             "strtol" | "strtoul" | "strtoll" | "strtoull" | "strtod" | "strtof" | "strtold" | "strtoimax"
             | "strtoumax" | "__isoc23_strtol" | "__isoc23_strtoul" | "__isoc23_strtoll" | "__isoc23_strtoull"
             | "atoi" | "atol" | "atoll" | "atof" | "strspn" | "strcspn" | "strpbrk" | "strchrnul" | "sscanf"
@@ -205,12 +213,12 @@ impl Call<'_> {
                 self.may_read(1, CString);
             }
             "strncasecmp" if self.shaped("ppn") => {
-                self.may_read(0, self.at_most(2));
-                self.may_read(1, self.at_most(2));
+                self.may_read(0, self.string_at_most(0, 2));
+                self.may_read(1, self.string_at_most(1, 2));
             }
             "strncat" if self.shaped("ppn") => {
                 self.read(0, CString);
-                self.may_read(1, self.at_most(2));
+                self.may_read(1, self.string_at_most(1, 2));
             }
             "strtok" if self.shaped("pp") => self.add(SiteKind::Write, strtok_position(self.ir), Extent::Bytes(8), 0),
             "strtok_r" | "__strtok_r" if self.shaped("ppp") => self.write(2, Extent::Bytes(8)),
@@ -254,7 +262,7 @@ impl Call<'_> {
                     self.read(1, self.bytes(2));
                 }
             }
-            "memchr" if self.shaped("pin") => self.may_read(0, self.at_most(2)),
+            "memchr" if self.shaped("pin") => self.may_read(0, self.until_byte(0, 2, Some(self.argument(1)))),
             "strlen" | "strdup" | "__strdup" if self.shaped("p") => self.read(0, CString),
             "strrchr" if self.shaped("pi") => self.read(0, CString),
             "strchr" if self.shaped("pi") => self.may_read(0, CString),

@@ -155,8 +155,19 @@ pub fn bounded_length(ir: &Ir, string: Value, limit: Value) -> Value {
     call_length(ir, "strnlen", &[string, limit])
 }
 
+/// Calls `memchr`, and returns the offset of the byte, or else the limit.
+pub fn bytes_before(ir: &Ir, start: Value, byte: Value, limit: Value) -> Value {
+    let ty = ir.function_type(ir.ptr, &[ir.ptr, ir.i32, ir.i64]);
+    let found = ir.address(call_library(ir, "memchr", ty, &[start, byte, limit]));
+    let offset = ir.add(found, ir.multiply(ir.address(start), ir.int(u64::MAX)));
+    ir.select(ir.compare(llvm_sys::LLVMIntPredicate::LLVMIntEQ, found, ir.int(0)), limit, offset)
+}
+
 fn call_length(ir: &Ir, name: &str, arguments: &[Value]) -> Value {
-    let ty = ir.function_type(ir.i64, &[ir.ptr, ir.i64][..arguments.len()]);
+    call_library(ir, name, ir.function_type(ir.i64, &[ir.ptr, ir.i64][..arguments.len()]), arguments)
+}
+
+fn call_library(ir: &Ir, name: &str, ty: Type, arguments: &[Value]) -> Value {
     let name = c_string(name);
     let function = llvm!({
         let known = LLVMGetNamedFunction(ir.module, name.as_ptr());
