@@ -42,6 +42,9 @@ pub struct TargetAccess {
 
 /// Entries of the filter; a power of two.
 const FILTER: usize = 256;
+/// The accesses of one statement that are kept for a granule. Those of detached threads are never ordered before later ones, so without a
+/// limit each access would be compared with all of them. The earliest and the latest stay.
+const PER_STATEMENT: usize = 128;
 
 /// The last accesses of the target statements.
 pub struct Exact<W> {
@@ -128,6 +131,13 @@ impl<W: Clone> Exact<W> {
                 let dominated = ordered && old.site == site && stronger && old.mask & !mask == 0;
                 !dominated
             });
+            let mut alike = (0..list.len()).filter(|at| list[*at].site == site);
+            if let Some(middle) = alike.nth(PER_STATEMENT / 2)
+                && alike.count() + 1 >= PER_STATEMENT / 2
+            {
+                list.remove(middle);
+                self.cut += 1;
+            }
             if made.is_none() {
                 made = make.take().map(|w| w());
             }

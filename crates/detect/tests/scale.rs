@@ -359,3 +359,21 @@ fn a_hundred_thousand_detached_threads() {
     let pairs = run2(&trace, Statements::everything(), &[]).pairs;
     assert_eq!((pairs.len(), pairs[0].precise), (1, true));
 }
+
+#[test]
+fn the_accesses_of_many_detached_threads_are_thinned_out_and_counted() {
+    let mut hb = HappensBefore::new(Keep::Full);
+    let mut exact: Exact<u32> = Exact::new();
+    let mut access = |hb: &HappensBefore, thread, write| {
+        let flags = AccessFlags { write, atomic: false, inexact: false };
+        let target = TargetAccess { thread: ThreadId(thread), site: write as u64, address: DATA, size: 8, flags };
+        Vec::from_iter(exact.access(hb, target, || thread).iter().map(|(_, thread)| *thread))
+    };
+    for thread in 1..=1000 {
+        hb.created(MAIN, ThreadId(thread));
+        assert_eq!(access(&hb, thread, false), []);
+    }
+    let readers = access(&hb, 0, true);
+    assert_eq!((readers.len(), readers[0], readers[127]), (128, 1, 1000));
+    assert_eq!(exact.cut, 1000 - 128);
+}
