@@ -43,8 +43,8 @@ pub mod marker {
     pub const THREADS: &str = "threads";
     /// It bound a stream socket to the address with this key.
     pub const BOUND: &str = "bound-";
-    /// It accepted a connection.
-    pub const ACCEPTED: &str = "accepted";
+    /// It accepted a connection at the address with this key.
+    pub const ACCEPTED: &str = "accepted-";
     /// It connected to the address with this key.
     pub const CONNECTED: &str = "connected-";
     /// It exited. The number is the process id times 256, plus the status.

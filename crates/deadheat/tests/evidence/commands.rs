@@ -61,6 +61,21 @@ fn a_test_that_only_listens_is_hunted() {
 }
 
 #[test]
+fn a_test_that_is_the_client_of_only_one_of_its_servers_is_hunted() {
+    let serves = "struct sockaddr_in address; socklen_t size = sizeof address; int s;
+        for (int i = 0; i < 2; i++) {
+            address = (struct sockaddr_in){AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+            if (bind(s = socket(AF_INET, SOCK_STREAM, 0), (void *)&address, size) || listen(s, 1)) return 2;
+        }
+        getsockname(s, (void *)&address, &size);
+        if (connect(socket(AF_INET, SOCK_STREAM, 0), (void *)&address, size) || accept(s, 0, 0) < 0) return 2;";
+    let place = project("own-client", &format!("{serves}\nif (add_twice() != 2) abort();"));
+    build(&place, "-DSPLIT");
+    let (status, suite) = command(&place, "./t");
+    assert_eq!((status, &suite["tests"][0]["name"]), (1, &"t".into()), "{suite:#}");
+}
+
+#[test]
 fn an_exit_status_that_the_command_ignores_is_no_pass() {
     let place = project(
         "hidden-status",

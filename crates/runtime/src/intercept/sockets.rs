@@ -130,9 +130,9 @@ unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) ->
 }
 
 /// Notes the result of `accept`, and returns it.
-fn connection(result: isize) -> c_int {
+fn connection(listener: c_int, result: isize) -> c_int {
     if result >= 0 {
-        crate::os::invocation::note_accepted();
+        crate::os::invocation::note_accepted(listener);
     }
     accepted(result as c_int)
 }
@@ -196,11 +196,11 @@ interpose! {
         writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
     }
     fn accept(t; fd: c_int, address: *mut c_void, len: *mut u32) -> c_int {
-        connection(reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)))
-    } recorded { crate::os::invocation::note_accepted() }
+        connection(fd, reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)))
+    } recorded { crate::os::invocation::note_accepted(fd) }
     fn accept4(t; fd: c_int, address: *mut c_void, len: *mut u32, flags: c_int) -> c_int {
-        connection(reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)))
-    } recorded { crate::os::invocation::note_accepted() }
+        connection(fd, reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)))
+    } recorded { crate::os::invocation::note_accepted(fd) }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
         tells(t, fd);

@@ -159,12 +159,9 @@ pub fn note_thread() {
     }
 }
 
-/// The program accepts a connection.
-pub fn note_accepted() {
-    static IS_NOTED: AtomicBool = AtomicBool::new(false);
-    if is_recorded() && !IS_NOTED.swap(true, Relaxed) {
-        mark(marker::ACCEPTED, None);
-    }
+/// The program accepts a connection at this socket.
+pub fn note_accepted(listener: c_int) {
+    note_own_address(marker::ACCEPTED, listener);
 }
 
 /// The process exits.
@@ -177,6 +174,10 @@ pub fn note_exit(status: c_int) {
 
 /// The program has tried to bind this socket.
 pub fn note_bound(socket: c_int) {
+    note_own_address(marker::BOUND, socket);
+}
+
+fn note_own_address(name: &str, socket: c_int) {
     let (mut kind, mut kind_len) = (0, size_of::<c_int>() as u32);
     let (mut address, mut len) = ([0u8; 128], 128_u32);
     // SAFETY: buffers of ours, with their lengths.
@@ -193,7 +194,7 @@ pub fn note_bound(socket: c_int) {
             kind == libc::SOCK_STREAM && sys!(libc::SYS_getsockname, socket, address.as_mut_ptr(), &raw mut len) == 0
         };
     if is_stream {
-        note_address(marker::BOUND, &address[..address.len().min(len as usize)]);
+        note_address(name, &address[..address.len().min(len as usize)]);
     }
 }
 

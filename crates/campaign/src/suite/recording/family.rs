@@ -61,16 +61,16 @@ impl Family<'_> {
 
     /// Whether it serves others, or talks to a server of the command. `served` has the addresses of all families.
     fn has_peer(&self, served: &HashSet<u64>, file: &Path) -> bool {
-        let bound: BTreeSet<u64> = self.members.iter().flat_map(|member| &member.bound).copied().collect();
-        let connected: BTreeSet<u64> = self
-            .members
-            .iter()
-            .flat_map(|member| &member.connected)
-            .copied()
-            .collect();
-        // One that only listens, and then ends by itself, needs no client.
-        let had_client = self.any(|member| member.has_accepted) || self.members[0].status.is_none();
-        let serves = had_client && bound.difference(&connected).next().is_some() && Framework::of(file).is_none();
+        let all = |of: fn(&Invocation) -> &BTreeSet<u64>| -> BTreeSet<u64> {
+            self.members.iter().flat_map(|member| of(member)).copied().collect()
+        };
+        let (bound, connected) = (all(|member| &member.bound), all(|member| &member.connected));
+        // One that only listens at an address, and then ends by itself, needs no client there.
+        let with_clients = match self.members[0].status {
+            Some(_) => all(|member| &member.accepted),
+            None => bound.clone(),
+        };
+        let serves = !with_clients.is_subset(&connected) && Framework::of(file).is_none();
         serves
             || connected.difference(&bound).any(|address| served.contains(address))
             || self.any(|member| member.names_pipe)

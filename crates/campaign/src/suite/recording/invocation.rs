@@ -23,8 +23,9 @@ pub(super) struct Invocation {
     pub id: u32,
     pub directory: PathBuf,
     pub command: Command,
-    /// The keys of the addresses that it listened at, and of those that it connected to.
+    /// The keys of the addresses that it listened at, accepted connections at, and connected to.
     pub bound: BTreeSet<u64>,
+    pub accepted: BTreeSet<u64>,
     pub connected: BTreeSet<u64>,
     /// None if a signal ended it, or it still runs.
     pub status: Option<i32>,
@@ -34,7 +35,6 @@ pub(super) struct Invocation {
     pub is_observed: bool,
     pub is_stdin_unread: bool,
     pub names_pipe: bool,
-    pub has_accepted: bool,
     pub is_lost: bool,
 }
 
@@ -62,12 +62,12 @@ impl Invocation {
             let name = name.to_string_lossy();
             let number = |prefix: &str| hex(name.strip_prefix(prefix)?);
             own.bound.extend(number(marker::BOUND));
+            own.accepted.extend(number(marker::ACCEPTED));
             own.connected.extend(number(marker::CONNECTED));
             let exit = number(marker::EXITED).filter(|exit| exit >> 8 == u64::from(own.command.process));
             own.status = own.status.or(exit.map(|exit| i32::from(exit as u8)));
             own.has_unobserved_threads |= name == marker::THREADS;
             own.is_stdin_unread |= name == marker::STDIN_UNREAD;
-            own.has_accepted |= name == marker::ACCEPTED;
             own.names_pipe |= name == marker::PIPE;
             own.is_lost |= name == marker::LOST;
             own.is_observed |= name == layout::RECORD;
