@@ -15,6 +15,14 @@ pub fn announced_failures(run: &Run) -> usize {
     count(&run.stdout.text()) + count(&run.stderr.text())
 }
 
+/// The text without the escape sequences that set colours.
+pub fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text));
+    [first].into_iter().chain(rest).collect()
+}
+
 fn is_failed_check(line: &str) -> bool {
     FAILED_CHECK.iter().any(|start| line.contains(start))
 }
@@ -23,6 +31,7 @@ fn is_failed_check(line: &str) -> bool {
 pub fn of_failure(run: &Run) -> Vec<String> {
     let (stdout, stderr) = (run.stdout.text(), run.stderr.text());
     let lines = |text: &str| -> Vec<String> {
+        let text = without_colours(text);
         let filled = text.lines().filter(|line| !line.trim().is_empty());
         filled
             .map(|line| line.trim_end().chars().take(COLUMNS).collect())

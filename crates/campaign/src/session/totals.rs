@@ -5,6 +5,7 @@ use crate::options::Hunt;
 use crate::predict::earlier::Earlier;
 use deadheat_model::Verdict;
 use deadheat_report::finding::ChosenInput;
+use deadheat_report::notice::Limit;
 use deadheat_report::stats::Stats;
 use deadheat_report::{Finding, Notice, Remaining, Trouble};
 use std::collections::BTreeMap;
@@ -58,7 +59,16 @@ impl Totals {
 
     fn note(&mut self, notices: Vec<Notice>) {
         for notice in notices {
-            if !self.notices.contains(&notice) {
+            let libraries = self.notices.iter_mut().find_map(|known| match known {
+                Notice::Limit(Limit::UninstrumentedLibraries(libraries)) => Some(libraries),
+                _ => None,
+            });
+            // Each test enters other libraries, and one list of them is enough.
+            if let (Some(libraries), Notice::Limit(Limit::UninstrumentedLibraries(more))) = (libraries, &notice) {
+                libraries.extend_from_slice(more);
+                libraries.sort();
+                libraries.dedup();
+            } else if !self.notices.contains(&notice) {
                 self.notices.push(notice);
             }
         }
@@ -94,5 +104,23 @@ pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
         earlier.assigned.extend(hunt.handed_on.assigned.iter().cloned());
         earlier.barren = hunt.handed_on.barren;
         earlier.places.extend(&hunt.handed_on.places);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_uninstrumented_libraries_of_all_tests_are_one_list() {
+        let notice = |names: [&str; 2]| Notice::Limit(Limit::UninstrumentedLibraries(names.map(String::from).into()));
+        let mut totals = Totals::new(true);
+        totals.note(vec![notice(["libz.so", "libssl.so"])]);
+        totals.note(vec![notice(["libcurl.so", "libz.so"])]);
+        let all = ["libcurl.so", "libssl.so", "libz.so"].map(String::from);
+        assert_eq!(
+            totals.notices,
+            [Notice::Limit(Limit::UninstrumentedLibraries(all.into()))]
+        );
     }
 }

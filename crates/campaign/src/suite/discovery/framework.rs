@@ -72,14 +72,6 @@ pub(super) fn number_after(text: &str, label: &str) -> Option<usize> {
     text.split(label).skip(1).filter_map(number).max()
 }
 
-/// The text without the escape sequences that set colours.
-fn without_colours(text: &str) -> String {
-    let mut parts = text.split("\x1b[");
-    let first = parts.next().unwrap_or_default();
-    let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text));
-    [first].into_iter().chain(rest).collect()
-}
-
 impl Case {
     /// An enabled case that runs with the command's arguments and some of its own.
     pub fn with_arguments(name: &str, shared: &[&str], own: &[&str]) -> Case {
@@ -141,7 +133,7 @@ impl Framework {
     /// What a run of this command executed. The framework's summary in the output says so. If another reporter has
     /// replaced that, the program is asked to list what the command selects.
     pub fn executed(self, program: &Program, output: &str) -> Executed {
-        let output = without_colours(output);
+        let output = crate::findings::output::without_colours(output);
         let summary = match self {
             Framework::GoogleTest => gtest::executed(&output),
             Framework::Catch2V2 | Framework::Catch2V3 => catch2::executed(&output),
