@@ -9,8 +9,9 @@
 use crate::item::{Observation, RunEnd, Scope};
 use deadheat_model::cost::{Cost, Counts};
 
-/// The cost that counts as one second of a price. A fast machine does about a million in that time, and the price must hold on others too.
-pub const SECOND: Cost = 750_000;
+/// The cost that counts as one second of a price. A virtual machine with a 2 GHz Xeon does about that much in a second. A fast machine does
+/// twice as much, but the price must hold on both.
+pub const SECOND: Cost = 500_000;
 /// What each threaded test adds to the price.
 pub const PER_TEST: Cost = SECOND * 3 / 20;
 /// The pool of a suite, and that of a single test which a harness has launched.

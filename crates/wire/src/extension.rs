@@ -58,6 +58,8 @@ pub struct Third {
     pub first_patience: u64,
     /// It applies if the script has an aim.
     pub aim_order: AimOrder,
+    /// The first thread runs a test, and the main thread only waits for it. Run 1 checks no access while there is no further thread.
+    pub has_harness_thread: bool,
 }
 
 /// What a thread does from one operation to another. Each is named by a [key](crate::weak::AtomicOperation::keys) of its stack.

@@ -80,11 +80,16 @@ fn granules_mode(follows_reads: bool) -> Mode {
 impl Detection {
     /// Makes the first run alone.
     pub fn first_run(executor: Executor<'_>, plan: Plan, follows_reads: bool) -> Result<Detection, RunError> {
-        let plan = Plan {
+        let mut plan = Plan {
             mode: granules_mode(follows_reads),
             ..plan
         };
-        let first = executor.run(&plan)?;
+        let mut first = executor.run(&plan)?;
+        // The first thread may belong to a constructor, an allocator or a child process, and then its accesses must be checked.
+        if plan.extension.third.has_harness_thread && first.records.threads_started_by_main() > 1 {
+            plan.extension.third.has_harness_thread = false;
+            first = executor.run(&plan)?;
+        }
         Ok(Detection {
             schedule: recorded_schedule(&plan, &first.records),
             plan,

@@ -53,11 +53,7 @@ impl State {
             count(self.tests as u64, "test"),
             count(self.findings.len() as u64, "finding"),
         );
-        format!(
-            "{} of {tests} checked, {}{findings}",
-            self.done,
-            price.unwrap_or_default()
-        )
+        format!("{} of {tests} done, {}{findings}", self.done, price.unwrap_or_default())
     }
 }
 
@@ -168,11 +164,11 @@ mod tests {
         progress.end("b", Some((&["F1".into()], 0)));
         assert_eq!(
             lock(&progress.state).line(),
-            "2 of 3 tests checked, 24 % of the price of 9.5 s spent, 1 finding"
+            "2 of 3 tests done, 24 % of the price of 9.5 s spent, 1 finding"
         );
         assert_eq!(
             lock(&progress.state).short_line(),
-            "2 of 3 tests checked, 24 % of the price, 1 finding"
+            "2 of 3 tests done, 24 % of the price, 1 finding"
         );
     }
 }

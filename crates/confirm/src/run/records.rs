@@ -231,6 +231,12 @@ impl Records {
         threads.filter(|created| created.thread.0 != 0).count()
     }
 
+    /// Those of them that a main thread has created.
+    pub fn threads_started_by_main(&self) -> usize {
+        let threads = self.processes.iter().flat_map(|process| &process.threads);
+        threads.filter(|created| created.thread.0 != 0 && created.parent.0 == 0).count()
+    }
+
     /// Reads a record file, of whose (sparse) size only the committed part is looked at. `known`: the modules that it
     /// began with.
     pub fn read(file: &File, known: &[Module]) -> std::io::Result<Records> {

@@ -4,6 +4,7 @@ mod exhaustive;
 mod hot_loops;
 mod long_runs;
 mod polling;
+mod price;
 mod repeating;
 mod suite;
 

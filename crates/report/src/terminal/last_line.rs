@@ -2,7 +2,7 @@
 //! figures of the search, and each thing that it has left, come before on lines of their own.
 
 use crate::cause::{self, Group};
-use crate::completeness::Effort;
+use crate::completeness::{Effort, Remaining};
 use crate::document::Report;
 use crate::options::Options;
 use crate::stats::Stats;
@@ -79,7 +79,10 @@ fn depth(stats: &Stats) -> (&'static str, String, Option<String>) {
             further("pass `--require-complete` or a `--budget`"),
         ),
         (false, _) => {
-            let step = stats.remaining.first().map(|reason| verdict::next_step(*reason, stats));
+            // The depth that a price has cut off makes no suite incomplete, so a longer search would not help.
+            let is_cause = |reason: &&Remaining| stats.price.is_none() || !reason.is_depth();
+            let cause = stats.remaining.iter().find(is_cause).or(stats.remaining.first());
+            let step = cause.map(|reason| verdict::next_step(*reason, stats));
             (
                 "incomplete",
                 ", but did not finish its search".into(),
@@ -109,11 +112,14 @@ fn details(stats: &Stats, verbose: bool) -> Vec<String> {
         .iter()
         .filter(|_| !stats.checked && !stats.complete.get());
     lines.extend(left.map(|reason| {
-        format!(
-            "left: {}; {}",
-            verdict::left(&[*reason]),
-            verdict::next_step(*reason, stats)
-        )
+        let left = match *reason {
+            // Only a suite has this reason without having inputs.
+            Remaining::InputsNotHunted { count: tests } if stats.inputs.is_none() => {
+                format!("{} not searched", count(tests.into(), "test"))
+            }
+            reason => verdict::left(&[reason]),
+        };
+        format!("left: {left}; {}", verdict::next_step(*reason, stats))
     }));
     lines
 }

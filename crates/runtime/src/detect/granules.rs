@@ -5,6 +5,7 @@
 //! kind of access; the detector computes it, and what flagged nothing is remembered per context ([`memo`]).
 //! Until the first thread is created nothing is checked: creation orders all of it before everything else. Nor is it
 //! while every thread that was created has been joined: what they did is ordered before what comes, so it is forgotten.
+//! The thread in which Rust's harness runs a test counts as the main thread.
 
 use crate::base::held::{Held, RefMut, Shared};
 use crate::detect::memo::{self, Step};
@@ -68,6 +69,8 @@ struct Run {
     is_collection_due: Cell<bool>,
     /// Whether all other threads that ever ran have been joined.
     alone: Cell<bool>,
+    /// The thread that runs the test while the main thread waits.
+    harness: Cell<Option<ThreadId>>,
     outside: Cell<u64>,
     atomic_conflicts: Cell<u64>,
 }
@@ -88,6 +91,7 @@ static RUN: Shared<Run> = Shared(Run {
     version: Cell::new(0),
     is_collection_due: Cell::new(false),
     alone: Cell::new(true),
+    harness: Cell::new(None),
     outside: Cell::new(0),
     atomic_conflicts: Cell::new(0),
 });
@@ -100,16 +104,27 @@ pub fn start(per_signature: u32) {
     }
 }
 
-/// A second thread exists from now on.
-pub fn not_alone() {
-    RUN.alone.set(false);
+/// A further thread exists from now on.
+pub fn thread_created(thread: ThreadId) {
+    let has_harness = crate::base::settings::plan().is_some_and(|plan| plan.extension.third.has_harness_thread);
+    match has_harness && thread == ThreadId(1) {
+        true => RUN.harness.set(Some(thread)),
+        false => RUN.alone.set(false),
+    }
 }
 
-/// Every thread that was ever created has been joined.
-pub fn alone_again() {
-    RUN.alone.set(true);
-    check::set_context(0);
-    shadow::clear_all();
+/// `joiner` has joined a thread, which leaves this many that are not joined.
+pub fn thread_joined(joiner: ThreadId, unjoined: u32) {
+    if unjoined <= u32::from(RUN.harness.get() == Some(joiner)) {
+        RUN.alone.set(true);
+        check::set_context(0);
+        shadow::clear_all();
+    }
+}
+
+/// The thread that has forked is the main thread of the child.
+pub fn forked() {
+    RUN.harness.set(None);
 }
 
 /// So many accesses had no shadow.

@@ -202,6 +202,7 @@ pub fn finish() {
 pub fn forked(t: ThreadId) {
     crate::thread::table::all().unjoined.set(0);
     unordered::forked(t);
+    granules::forked();
     crate::detect::single_run::forked();
     crate::detect::hazards::forked();
     refresh(t);
@@ -212,7 +213,7 @@ pub fn thread_created(parent: ThreadId, child: ThreadId) {
     meeting::event(parent);
     crate::thread::table::all().unjoined.update(|old| old + 1);
     change_clocks(parent, |clocks| {
-        granules::not_alone();
+        granules::thread_created(child);
         clocks.created(parent, child);
     });
     unseen::thread_created(parent);
@@ -253,7 +254,7 @@ pub fn thread_joined(t: ThreadId, child: ThreadId) {
             clocks.all_joined();
         }
         match observer.purpose.get() {
-            Purpose::Granules if unjoined.get() == 0 => granules::alone_again(),
+            Purpose::Granules => granules::thread_joined(t, unjoined.get()),
             Purpose::Functions if unjoined.get() == 0 => site::reached::alone_again(),
             _ => {}
         }

@@ -22,8 +22,8 @@ pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// The lowest limit of later runs. A program that its test command had to kill gets no more.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
-/// The real seconds that one second of a price may take. A slow and busy machine usually needs two to five.
-const SLOWEST_MACHINE: u64 = 8;
+/// The real seconds that one second of a price may take. A slow and busy machine usually needs one to three.
+const SLOWEST_MACHINE: u64 = 6;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
@@ -58,6 +58,7 @@ pub(super) struct FirstRuns {
 /// A test's first run, as its hunt would make it. It is ended after `max_steps` scheduling points, if that is given.
 pub(in crate::session) fn first_detection(
     stage: &Stage,
+    has_harness_thread: bool,
     scope: Scope,
     max_steps: Option<u64>,
 ) -> Result<Detection, RunError> {
@@ -69,6 +70,7 @@ pub(in crate::session) fn first_detection(
     let mut plan = scope.apply(detection::plan(Policy::Fifo).with_ending(ending));
     let of_scope = plan.extension.second.max_steps;
     plan.extension.second.max_steps = max_steps.unwrap_or(of_scope);
+    plan.extension.third.has_harness_thread = has_harness_thread;
     let mut detection = Detection::first_run(stage.executor(), Schedule::first().apply(&plan), true)?;
     // A run that has ended before the bound did not need it.
     if !detection.first.records.reached_bound() {
@@ -299,6 +301,6 @@ mod tests {
     fn only_a_large_share_raises_the_time_limit() {
         let seconds = |share| not_before_share(MIN_LIMIT, share).as_secs();
         let shares = [None, Some(price::PER_TEST), Some(price::SUITE_POOL), Some(Cost::MAX)];
-        assert_eq!(shares.map(seconds), [10, 10, 40, 300]);
+        assert_eq!(shares.map(seconds), [10, 10, 30, 300]);
     }
 }

@@ -12,11 +12,12 @@ use crate::predict::detection::{Detection, Passes};
 use crate::prove::allocation::ProofEnd;
 use crate::search::summary;
 use deadheat_confirm::Account;
+use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_dpor::Explorer;
 use deadheat_model::Verdict;
 use deadheat_planner::{
     Allowance, Batch, Choice, Context, Cost, Effort, Item, Observation, Planner, Purse, RandomSearch, Reach, RunEnd,
-    RunSummary, Schedule, Scope, Search, Settings, Traits,
+    RunSummary, SAMPLE, Schedule, Scope, Search, Settings, Traits,
 };
 use std::time::{Duration, Instant};
 
@@ -314,10 +315,14 @@ impl<'a> Hunter<'a> {
 
     /// The baseline runs make a search more exact. A test with a price gets them only if they take a small part of its share.
     fn baseline_before_search(&mut self) -> Flow {
-        let can_wait = self.purse.left().is_some() && self.is_costly() && self.subject.baseline.is_closed();
-        if !can_wait && self.purse.affords(self.first.1.counts.plain_cost()) {
+        let is_closed = self.subject.baseline.is_closed();
+        let can_wait = self.purse.left().is_some() && self.is_costly() && is_closed;
+        // These runs are not cut. A test with other processes or connections needs several, and a native one, which counts nothing.
+        let runs = if is_closed { 1 } else { FIFO_RUNS as Cost };
+        let expected = self.first.1.counts.plain_cost().saturating_mul(runs);
+        if !can_wait && !self.subject.has_baseline() && self.purse.affords(expected) {
             let cost = self.baseline(false)?;
-            self.purse.pay(cost);
+            self.purse.pay(cost.max(expected));
         }
         self.prove()
     }
@@ -520,6 +525,11 @@ impl<'a> Hunter<'a> {
             let allowance = self.settings.allowance(first.counts.plain_cost());
             let still_long = self.findings.shorten_new_stalls(&self.subject, allowance);
             if !still_long.is_empty() && self.subject.options.extent == Extent::Hunt {
+                // With a price, a sample decides. The test's share pays for any further search, which repeats each stalled failure too.
+                let allowance = match self.purse.left() {
+                    Some(_) => Allowance::Limited(allowance.runs().min(SAMPLE)),
+                    None => allowance,
+                };
                 self.search_without_stalls(scope, &first, allowance)?;
             }
             self.go_on(false, "minimising")?;

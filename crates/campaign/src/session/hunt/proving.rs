@@ -253,7 +253,10 @@ impl Races {
             .collect();
         tried.sort_unstable();
         let had_proof_tries = |c: &Candidate| self.has_tried_library_pairs && subject.library_may_order(c);
-        let is_urgent = |c: &Candidate| c.precise || self.first.contains(&c.fingerprint()) && !had_proof_tries(c);
+        // An attempt that fails is no proof. Where two runs for each candidate would cost more than a suite's price, the share pays.
+        let are_tries_free = subject.share.is_none() || !proven.is_least();
+        let is_first = |c: &Candidate| self.first.contains(&c.fingerprint()) && !had_proof_tries(c);
+        let is_urgent = |c: &Candidate| c.precise || are_tries_free && is_first(c);
         let mut trials = Trials {
             cases: candidates.iter().map(|c| self.case(subject, c, phase)).collect(),
             rings: cycles

@@ -95,6 +95,10 @@ pub(in crate::session) fn hunt_one(
     };
     let stage = Stage::new(program, stage_options)?;
     stage.serve_at_once();
+    let mut rules = rules(&options);
+    let first = suite.as_ref().and_then(|suite| suite.first.as_ref());
+    rules.plan.extension.third.has_harness_thread =
+        first.is_some_and(|first| first.plan.extension.third.has_harness_thread);
     let subject = Subject {
         options: &options,
         collector,
@@ -103,7 +107,7 @@ pub(in crate::session) fn hunt_one(
         progress: Progress::new(options.quiet),
         baseline: Baseline::assumed(stage.executor(), &Default::default()),
         stage,
-        rules: rules(&options),
+        rules,
         first_runs: FirstRuns::default(),
         endless: None,
         deadlines: Deadlines {

@@ -105,11 +105,13 @@ impl FirstRun {
         };
         let stage = Stage::new(test.program.clone(), stage_options)?;
         // The races in the beginning of a long test are proven before it runs to its end.
-        let mut detection = first_detection(&stage, Scope::Whole, Some(Scope::LONG_STEPS))?;
+        let detect = |scope, max_steps| first_detection(&stage, test.has_harness_thread, scope, max_steps);
+        let has_threads = |run: &Run| run.records.started_threads() > usize::from(test.has_harness_thread);
+        let mut detection = detect(Scope::Whole, Some(Scope::LONG_STEPS))?;
         if detection.first.records.reached_bound() {
             // Its threads may not have had their turns yet.
-            if !detection.has_flags() {
-                detection = first_detection(&stage, Scope::Beginning, None)?;
+            if !detection.has_flags() && has_threads(&detection.first) {
+                detection = detect(Scope::Beginning, None)?;
             }
             if detection.has_flags() && detection.first.records.reached_bound() && is_usable(&detection.first) {
                 *early = super::beginning::prove(test, options, common, detection);
@@ -117,7 +119,7 @@ impl FirstRun {
             if early.is_some() && common.collector.has_enough() {
                 return Err(HuntError::Interrupted);
             }
-            detection = first_detection(&stage, Scope::Whole, None)?;
+            detection = detect(Scope::Whole, None)?;
         }
         require_sites(&stage, &detection.first)?;
         let mut run = detection.first.clone();
@@ -141,7 +143,7 @@ impl FirstRun {
         let outcome = Outcome::of(&run);
         let mut first = FirstRun {
             next: Next::Hunt,
-            threaded: is_generated || run.records.started_threads() > usize::from(test.has_harness_thread),
+            threaded: is_generated || has_threads(&run),
             is_generated,
             executed: Executed::Cases,
             failure: None,

@@ -15,9 +15,10 @@ pub const TOLERATED_NS: u64 = 10_000_000;
 const SLACK_NS: u64 = 100_000;
 const MILLISECOND: u64 = 1_000_000;
 
-/// The different failures that are kept, and the runs that are kept of each.
+/// The different failures that are kept.
 const MAX_FAILURES: usize = 16;
-const MAX_EXAMPLES: usize = 4;
+/// The runs that are kept of each.
+pub const MAX_EXAMPLES: usize = 4;
 
 /// Words with which a program's own check macro explains an `abort`, in lower case, and the lines that they are sought in.
 const CHECK_WORDS: [&str; 6] = ["assert", "check", "expect", "fail", "timeout", "timed out"];

@@ -10,7 +10,7 @@ use crate::session::hunt::findings::Findings;
 use crate::session::hunt::results::{Found, Judged};
 use crate::session::hunt::subject::Subject;
 use deadheat_confirm::candidate::{BadRun, Shown};
-use deadheat_confirm::ends::stalled::{Search, StalledFailure, has_long_stall};
+use deadheat_confirm::ends::stalled::{MAX_EXAMPLES, Search, StalledFailure, has_long_stall};
 use deadheat_confirm::limits::MINIMISING_RUNS;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Outcome};
@@ -67,7 +67,11 @@ impl Findings {
             let allowance = examples.fold(allowance, |most, example| subject.allowance_like(&example.run, most));
             let minimiser = Minimiser {
                 executor: subject.executor(),
-                runs: allowance.at_most(MINIMISING_RUNS / 2),
+                // Each example is minimised, and so is each shorter stall. With a price, they share one allowance.
+                runs: match subject.share {
+                    Some(_) => (allowance.runs() / MAX_EXAMPLES as u32).clamp(1, MINIMISING_RUNS / 2),
+                    None => allowance.at_most(MINIMISING_RUNS / 2),
+                },
                 stop: &subject.stopper(),
                 averts: false,
                 is_harness: &|_, _, _| false,
