@@ -5,7 +5,7 @@ use crate::base::held::Held;
 use crate::detect::clocks::{OBSERVER, Purpose, clocks};
 use crate::detect::refresh::{change_clocks, refresh};
 use crate::detect::{functions, granules, statements, unseen, view, weak};
-use crate::direct::{thread_states, unordered};
+use crate::direct::{freed_accesses, thread_states, unordered};
 use crate::site::Site;
 use deadheat_detect::{AtomicEvent, AtomicKind};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
@@ -69,6 +69,10 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
             }
             _ => write_in_first_run(t, site, address, before),
         },
+        // The run that lists accesses to freed blocks compares no clocks.
+        Purpose::Statements if is_usual && freed_accesses::on() => {
+            statements::atomic(t, 0, site, &event(site, address, len, before, success))
+        }
         _ => in_any_run(t, site, address, len, before, success),
     }
 }

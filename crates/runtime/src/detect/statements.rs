@@ -127,6 +127,14 @@ pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
     if running::me_with_locks().is_none() || shadow::covered(address, len).is_empty() {
         return;
     }
+    // Ranges have no inlined check, so most of those that come here have no flagged granule.
+    let mut is_wanted = single_run::is_on();
+    if !is_wanted {
+        range::flagged(address, len, |_| is_wanted = true);
+    }
+    if !is_wanted {
+        return;
+    }
     let run = &mut *RUN.borrow_mut();
     let Some(whole) = decode(run, desc) else { return };
     if single_run::is_on() {
@@ -251,7 +259,7 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
         if !shadow::covered(granule, 8).is_empty() && unsafe { *cell(granule) } != 0 {
             note(run, statement, thread, context, granule, mask, bytes, frame);
         }
-        if run.left > 0 {
+        if run.left > 0 && !freed_accesses::on() {
             let end = End {
                 thread,
                 site: number_of(site.id),
