@@ -35,7 +35,9 @@ const RECENT: usize = 12;
 /// Dependencies that are known to have a moment without a look-up.
 const NOTED: usize = 1024;
 /// More locks than this held at once are not told apart.
-const HELD: usize = 16;
+const HELD: usize = 64;
+/// A lock word is not added to this many held locks.
+const HELD_BEFORE_WORD: usize = 8;
 
 /// What can be waited for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -322,7 +324,7 @@ impl LockOrder {
             let record = self.thread(thread);
             (record.recent, record.unsignalled) = (recent, unsignalled);
         }
-        if self.thread(thread).held.len() < HELD / 2 {
+        if self.thread(thread).held.len() < HELD_BEFORE_WORD {
             self.took(thread, word, LockMode::Write, place);
         }
     }

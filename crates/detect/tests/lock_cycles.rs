@@ -345,3 +345,14 @@ fn a_join_of_a_thread_beyond_the_bound_closes_a_cycle() {
     lengths.sort_unstable();
     assert_eq!(lengths, [2, 3]);
 }
+
+#[test]
+fn an_inversion_below_many_held_locks_is_found() {
+    let mut run = Run::new();
+    for depth in 0..60 {
+        run.take(1, object(ObjectKind::Mutex, 0x1000 + depth, 0), Write);
+    }
+    run.take(1, A, Write).take(1, B, Write);
+    run.take(2, B, Write).take(2, A, Write);
+    assert_eq!((cycles(&run.order).cycles.len(), run.order.cut), (1, 0));
+}
