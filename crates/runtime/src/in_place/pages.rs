@@ -21,6 +21,9 @@ const MAX_ORIGINALS: usize = 1 << 17;
 const MAX_WASTE: usize = 1 << 16;
 /// So many unchanged pages are usual in a reset, and a new worker would soon have them too.
 const USUAL_WASTE: usize = 512;
+/// The kernel zeroes a range with more written pages. An allocator may discard it again and again, and only the kernel knows which
+/// pages were used in between.
+const MAX_ZEROED: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(C, align(4096))]
@@ -242,7 +245,7 @@ impl Pages {
         self.sort(known);
     }
 
-    /// Fills a writable range with zeroes, and keeps its pages. Returns false if they are too many.
+    /// Fills a writable range with zeroes. Returns false if its written pages are too many for the list.
     pub fn zero(&mut self, range: Range<u64>) -> bool {
         if !self.is_current && self.has_faulted() {
             self.find_written(range.clone());
@@ -252,9 +255,18 @@ impl Pages {
             self.push(self.originals[index].address, known);
         }
         self.sort(known);
-        for page in &self.written[within(&self.written, &range)] {
-            // SAFETY: a writable page.
-            unsafe { (page.address as *mut Contents).write_bytes(0, 1) };
+        let pages = &self.written[within(&self.written, &range)];
+        if let [first, .., last] = pages
+            && pages.len() > MAX_ZEROED
+        {
+            let len = last.address + PAGE - first.address;
+            // SAFETY: a part of the run's own call. The pages stay in the list, so their next faults only cause a search.
+            unsafe { sys!(libc::SYS_madvise, first.address, len, libc::MADV_DONTNEED) };
+        } else {
+            // SAFETY: writable pages.
+            pages
+                .iter()
+                .for_each(|page| unsafe { (page.address as *mut Contents).write_bytes(0, 1) });
         }
         !self.has_overflowed
     }
