@@ -178,7 +178,7 @@ pub enum Allowance {
 
 impl Allowance {
     /// The runs at `price` each that fit into `total`. The rounding keeps a small change of the program from changing the search.
-    pub(crate) fn of(total: Cost, price: Cost) -> Allowance {
+    pub fn of(total: Cost, price: Cost) -> Allowance {
         let runs = (total / price.max(1)).clamp(1, MAX_RUNS.into());
         Allowance::Limited(1 << runs.ilog2())
     }

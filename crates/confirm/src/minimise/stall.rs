@@ -15,6 +15,8 @@ use deadheat_wire::plan::Plan;
 /// How often the limit is lowered at most, and the part of the shortest stall by which it is.
 const MAX_ROUNDS: u32 = 4;
 const STEP_DIVISOR: u64 = 8;
+/// The runs that one lowering takes at least. It only makes the reported stall more exact, so costly runs go without it.
+const RUNS_PER_ROUND: u32 = 4;
 
 impl Minimiser<'_> {
     /// The repeated run with the shortest stall that the failure's examples lead to. That stall may turn out to be no long one.
@@ -35,7 +37,7 @@ impl Minimiser<'_> {
                 best = self.measured(judge, plan, run, &showing)?.or(best);
             }
         }
-        for _ in 0..MAX_ROUNDS {
+        for _ in 0..MAX_ROUNDS.min(self.runs / RUNS_PER_ROUND) {
             let Some(known) = best.as_ref().filter(|known| has_long_stall(&known.run)) else {
                 break;
             };

@@ -85,6 +85,21 @@ fn a_price_keeps_the_verdicts_of_timing_assumptions_and_of_bugs_behind_them() {
 }
 
 #[test]
+fn the_share_of_a_test_bounds_the_runs_that_examine_its_timing_assumption() {
+    let place = Place::new("price-timing-runs");
+    let source = include_str!("../../../../cases/c/timing/sleep_then_assume_done.c").replace(
+        "pthread_t worker;",
+        "pthread_t worker; void *volatile block = malloc(64 << 20);",
+    );
+    let program = place.build("test", &format!("#include <stdlib.h>\n{source}"));
+    let tests = (0..40).map(|n| format!("add_test(test{n} {} {n})\n", program.display()));
+    place.write("CTestTestfile.cmake", &String::from_iter(tests));
+    let suite = report(&place, &["test", "--no-reuse", "."]).unwrap();
+    assert_eq!(suite["findings"][0]["verdict"], "timing", "{suite}");
+    assert!(runs(&suite) < 40 * 35, "{}", runs(&suite));
+}
+
+#[test]
 fn the_advice_is_about_what_makes_a_suite_incomplete() {
     let place = Place::new("price-advice");
     let source = format!(

@@ -522,7 +522,8 @@ impl<'a> Hunter<'a> {
                 (Scope::Beginning, first) => (Scope::Beginning, first.clone()),
                 _ => (Scope::Whole, summary::of(&self.subject.baseline.run)),
             };
-            let allowance = self.settings.allowance(first.counts.plain_cost());
+            let cost = first.counts.plain_cost();
+            let allowance = self.subject.stall_allowance(cost, self.settings.allowance(cost));
             let still_long = self.findings.shorten_new_stalls(&self.subject, allowance);
             if !still_long.is_empty() && self.subject.options.extent == Extent::Hunt {
                 // With a price, a sample decides. The test's share pays for any further search, which repeats each stalled failure too.

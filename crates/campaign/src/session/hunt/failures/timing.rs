@@ -14,7 +14,7 @@ use deadheat_confirm::ends::stalled::{MAX_EXAMPLES, Search, StalledFailure, has_
 use deadheat_confirm::limits::MINIMISING_RUNS;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Outcome};
-use deadheat_planner::Allowance;
+use deadheat_planner::{Allowance, Cost};
 
 impl Findings {
     /// Whether [`Findings::shorten_new_stalls`] has work.
@@ -64,7 +64,8 @@ impl Findings {
         let mut still_long = Vec::new();
         for (index, failure) in failures {
             let examples = failure.examples.iter();
-            let allowance = examples.fold(allowance, |most, example| subject.allowance_like(&example.run, most));
+            let costs = examples.map(|example| example.run.records.counts().plain_cost());
+            let allowance = costs.fold(allowance, |most, cost| subject.stall_allowance(cost, most));
             let minimiser = Minimiser {
                 executor: subject.executor(),
                 // Each example is minimised, and so is each shorter stall. With a price, they share one allowance.
@@ -96,6 +97,14 @@ impl Findings {
 }
 
 impl Subject<'_> {
+    /// The allowance for examining a stalled failure with runs of this cost, if the usual one is `most`. Hundreds of a suite's tests
+    /// may make the same assumption, so the runs of a step must fit into the test's share.
+    pub(in crate::session::hunt) fn stall_allowance(&self, cost: Cost, most: Allowance) -> Allowance {
+        let Some(share) = self.share else { return most };
+        let runs = [Allowance::of(share, cost), Allowance::usual(cost), most].map(Allowance::runs);
+        Allowance::Limited(runs.into_iter().fold(u32::MAX, u32::min))
+    }
+
     /// The search without stalls is finished for the failures with these indices.
     pub(in crate::session::hunt) fn end_stall_search(&self, failures: &[usize]) {
         failures
