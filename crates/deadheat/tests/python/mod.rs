@@ -207,6 +207,29 @@ fn further_runs_of_a_test_are_made_in_place() {
     }
 }
 
+#[test]
+fn the_output_of_a_failure_has_nothing_of_earlier_runs() {
+    let place = Place::new("python-output");
+    build(&place, DEBIAN, "letters", LETTERS);
+    let test = "import letters, threading\nlock, inside = threading.Lock(), []\ndef test_alone():\n    with lock: inside.append(1)\n    \
+                with lock: count = len(inside); inside.pop()\n    assert count == 1\n";
+    place.write("test_alone.py", test);
+    let mut tool = place.tool(&[
+        "test",
+        "--pytest",
+        "--python",
+        DEBIAN,
+        "--threads=2",
+        "-j1",
+        "--fail-fast",
+    ]);
+    let printed = crate::programs::text(&tool.env("PYTHONPATH", place.join("")).output().unwrap());
+    assert!(
+        printed.contains("output | Traceback (most recent call last):"),
+        "{printed}"
+    );
+}
+
 /// The lines of a suite at the quick effort, in a project with these settings.
 fn quick_lines(place: &Place, settings: &str) -> String {
     place.write("pytest.ini", &format!("[pytest]\n{settings}\n"));

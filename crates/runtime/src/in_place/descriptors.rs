@@ -34,7 +34,7 @@ pub struct Descriptors {
     is_used: [bool; STANDARD],
     /// The directory of the worker's runs, which has their outputs.
     pub directory: &'static [u8],
-    /// The path of the input. The worker of a checkpoint has none, and does not reset the standard files.
+    /// The path of the input. The worker of a checkpoint has none, and does not open the standard files again.
     input: Option<&'static [u8]>,
     created: ArrayVec<i32, MAX_CREATED>,
 }
@@ -143,7 +143,7 @@ impl Descriptors {
             return None;
         }
         let mut read = |fd: usize| {
-            if !self.is_used[fd] {
+            if !self.is_used[fd] && self.input.is_some() {
                 return Some(&[][..]);
             }
             let len = Some(seek(fd, 0, libc::SEEK_CUR)).filter(|len| *len < MAX_OUTPUT)? as usize;
@@ -166,10 +166,8 @@ impl Descriptors {
             // SAFETY: a buffer of that size.
             unsafe { sys!(libc::SYS_read, self.event, [0u64].as_mut_ptr(), 8usize) };
         }
-        let (directory, Some(input)) = (self.directory, self.input) else {
-            return;
-        };
-        if core::mem::take(&mut self.are_replaced) {
+        let directory = self.directory;
+        if let Some(input) = self.input.filter(|_| core::mem::take(&mut self.are_replaced)) {
             let is_open = open_as(0, input, b"", libc::O_RDONLY)
                 && open_as(1, directory, b"/stdout\0", libc::O_RDWR)
                 && open_as(2, directory, b"/stderr\0", libc::O_RDWR);
@@ -184,8 +182,12 @@ impl Descriptors {
         for (fd, output) in (1..).zip(files.outputs) {
             // SAFETY: a standard descriptor, and readable bytes.
             unsafe {
-                if core::mem::replace(&mut self.is_used[fd], !output.is_empty()) {
+                let was_used = core::mem::replace(&mut self.is_used[fd], !output.is_empty());
+                // The tool gives a checkpoint's outputs the contents of its start-up, but cannot move their offsets.
+                if was_used && self.input.is_some() {
                     sys!(libc::SYS_ftruncate, fd, 0i64);
+                }
+                if was_used || self.input.is_none() {
                     seek(fd, 0, libc::SEEK_SET);
                 }
                 if !output.is_empty()
