@@ -85,10 +85,11 @@ pub fn watched_access() {
     count(|work| work.watched_accesses += 1);
 }
 
-/// A range of this length was checked.
+/// A range of this length was checked. It has no inline check, and unoptimised code copies most of its values as short ranges.
 #[inline(always)]
 pub fn range(bytes: u64) {
     count(|work| {
+        work.slow_checks += 1;
         work.range_bytes = work.range_bytes.saturating_add(bytes);
     });
 }

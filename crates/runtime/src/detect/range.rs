@@ -133,6 +133,7 @@ unsafe fn one<const WRITE: bool>(granule: u64, want: u64, mask: u64, site: u64) 
         {
             return granules::put(granule, step.next, step.set, step.next_set);
         }
+        crate::base::work::slow_check();
         granules::granule(granule, WRITE, site);
     }
 }
