@@ -29,6 +29,9 @@ pub(crate) const VAIN_SPINS: u32 = 2;
 /// See [`HeldBack::loop_credit`].
 const CREDIT_PER_YIELD: u64 = 4;
 
+/// The most threads that are postponed at once, since each decision looks at all of them. The earliest and the latest stay.
+const MAX_POSTPONED: usize = 256;
+
 /// The bound of arrivals at one statement where nobody is ever postponed.
 const UNBOUNDED: u64 = 200;
 
@@ -66,6 +69,8 @@ pub(crate) struct HeldBack {
     /// done its work wants few.
     sleeps: u64,
     postponed: Vec<Postponed>,
+    /// Whether a thread is among them, by its index.
+    is_postponed: Vec<bool>,
     /// How often a thread came to a statement and could have been postponed.
     arrivals: BTreeMap<(ThreadId, u64), Arrivals>,
     /// Scheduling points in a row at which a thread gave way.
@@ -100,6 +105,7 @@ impl HeldBack {
             lost_patience: false,
             sleeps,
             postponed: Vec::new(),
+            is_postponed: Vec::new(),
             arrivals: BTreeMap::new(),
             ways: 0,
             vain_spins: 0,
@@ -139,7 +145,7 @@ impl HeldBack {
 
     /// Whether the thread is postponed.
     pub fn has(&self, thread: ThreadId) -> bool {
-        self.postponed.iter().any(|p| p.thread == thread)
+        self.is_postponed.get(thread.index()) == Some(&true)
     }
 
     /// Whether this arrival is one of those between two that count.
@@ -186,6 +192,11 @@ impl HeldBack {
         }
         let rare = core::mem::take(&mut arrivals.is_new) && arrivals.count > bound;
         if self.postponements > 0 {
+            if self.postponed.len() == MAX_POSTPONED {
+                self.remove(MAX_POSTPONED / 2);
+            }
+            self.is_postponed.resize(self.is_postponed.len().max(thread.index() + 1), false);
+            self.is_postponed[thread.index()] = true;
             self.postponed.push(Postponed {
                 thread,
                 since: step,
@@ -201,7 +212,17 @@ impl HeldBack {
 
     /// Lets go those threads that do not pass the test.
     pub fn keep(&mut self, test: impl Fn(ThreadId) -> bool) {
-        self.postponed.retain(|p| test(p.thread));
+        self.postponed.retain(|p| {
+            self.is_postponed[p.thread.index()] = test(p.thread);
+            self.is_postponed[p.thread.index()]
+        });
+    }
+
+    /// Lets go the postponed thread at this position.
+    fn remove(&mut self, at: usize) -> ThreadId {
+        let thread = self.postponed.remove(at).thread;
+        self.is_postponed[thread.index()] = self.postponed.iter().any(|p| p.thread == thread);
+        thread
     }
 
     /// Takes a random thread out of the postponed set (algorithm 1, line 27).
@@ -220,7 +241,7 @@ impl HeldBack {
         }
         let released = others[self.walk.rng().below(others.len() as u64) as usize];
         (self.ways, self.slept, self.dozing) = (0, 0, None);
-        self.postponed.retain(|p| p.thread != released);
+        self.keep(|thread| thread != released);
         self.let_go.get_or_insert(released);
         if several {
             self.chosen = Some(released);
@@ -237,7 +258,7 @@ impl HeldBack {
         let overdue = |p: &Postponed| q.step.saturating_sub(p.since) > (2 * p.since).min(longest).max(least);
         if let Some(at) = self.postponed.iter().position(overdue) {
             self.lost_patience = true;
-            return self.postponed.remove(at).thread;
+            return self.remove(at);
         }
         let computes = q.cause == Cause::Spin && self.spends_loop_credit();
         self.ways = if q.cause.gives_way() && !computes {
@@ -248,8 +269,8 @@ impl HeldBack {
         if !computes && let Some(run) = self.idle(q) {
             return run;
         }
-        let postponed = &self.postponed;
-        let free = |e: &Enabled| postponed.iter().all(|p| p.thread != e.thread);
+        let is_postponed = &self.is_postponed;
+        let free = |e: &Enabled| is_postponed.get(e.thread.index()) != Some(&true);
         let others = |e: &Enabled| free(e) && Some(e.thread) != last;
         let picked = last.and_then(|_| self.walk.pick(q, others));
         picked
@@ -314,5 +335,18 @@ impl HeldBack {
             self.ways = 0;
         }
         stays
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_very_many_threads_the_earliest_and_the_latest_stay_postponed() {
+        let mut held = HeldBack::new(0, 0, 1, PATIENCE);
+        (0..1000).for_each(|thread| held.postpone(0, ThreadId(thread), 0));
+        let postponed = Vec::from_iter((0..1000).filter(|thread| held.has(ThreadId(*thread))));
+        assert_eq!(postponed, Vec::from_iter((0..128).chain(872..1000)));
     }
 }
