@@ -226,7 +226,7 @@ fn memory_faults_and_is_reused_as_in_a_fresh_process() {
             "much_discarded",
             [
                 "p = MAP(4 << 20, 3); memset(p, 5, 4 << 20)",
-                "if (p[9] != 5) abort(); for (int i = 0; i < 2; i++) ++p[9], madvise(p, 3 << 20, MADV_DONTNEED)",
+                "if (p[9] != 5) abort(); for (int i = 0; i < 2; i++) { ++p[9]; madvise(p, 3 << 20, MADV_DONTNEED); }",
                 "p[5000] = 1",
                 "if (p[9] || p[(3 << 20) - 1] || p[3 << 20] != 5) abort(); if (p[5000]) exit(3)",
             ],

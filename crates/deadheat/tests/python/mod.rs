@@ -211,18 +211,11 @@ fn further_runs_of_a_test_are_made_in_place() {
 fn the_output_of_a_failure_has_nothing_of_earlier_runs() {
     let place = Place::new("python-output");
     build(&place, DEBIAN, "letters", LETTERS);
-    let test = "import letters, threading\nlock, inside = threading.Lock(), []\ndef test_alone():\n    with lock: inside.append(1)\n    \
-                with lock: count = len(inside); inside.pop()\n    assert count == 1\n";
-    place.write("test_alone.py", test);
-    let mut tool = place.tool(&[
-        "test",
-        "--pytest",
-        "--python",
-        DEBIAN,
-        "--threads=2",
-        "-j1",
-        "--fail-fast",
-    ]);
+    place.write(
+        "test_letters.py",
+        include_str!("../../../../examples/python/test_letters.py"),
+    );
+    let mut tool = place.tool(&["test", "--pytest", "--python", DEBIAN, "--threads=2", "-j1"]);
     let printed = crate::programs::text(&tool.env("PYTHONPATH", place.join("")).output().unwrap());
     assert!(
         printed.contains("output | Traceback (most recent call last):"),

@@ -268,7 +268,7 @@ static void *work(void *is_last) {
 }
 int main(int c, char **v) {
     pthread_t a, b;
-    void *volatile costly = malloc(24 << 20);
+    void *volatile costly = malloc(8 << 20);
     pthread_create(&a, 0, work, 0);
     pthread_create(&b, 0, work, &b);
     pthread_join(a, 0);
