@@ -10,10 +10,8 @@ use crate::atomics::parts;
 use crate::happens_before::HappensBefore;
 use crate::statements::AccessFlags;
 use crate::vector_clock::Epoch;
-use alloc::{vec, vec::Vec};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 use deadheat_model::ThreadId;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 struct Last<W> {
     site: u64,
@@ -48,7 +46,8 @@ const PER_STATEMENT: usize = 128;
 
 /// The last accesses of the target statements.
 pub struct Exact<W> {
-    granules: HashMap<u64, Vec<Last<W>>, FxBuildHasher>,
+    /// Ordered, so that forgetting a thread's stack looks only at the granules in it.
+    granules: BTreeMap<u64, Vec<Last<W>>>,
     filter: Vec<(TargetAccess, Epoch)>,
     serial: u64,
     unordered: Vec<(u64, W)>,
@@ -68,7 +67,7 @@ impl<W: Clone> Exact<W> {
     /// Nothing accessed yet.
     pub fn new() -> Exact<W> {
         Exact {
-            granules: HashMap::default(),
+            granules: BTreeMap::new(),
             filter: vec![(TargetAccess::default(), 0); FILTER],
             serial: 0,
             unordered: Vec::new(),
@@ -167,22 +166,12 @@ impl<W: Clone> Exact<W> {
             dropped |= list.len() < before;
             !list.is_empty()
         };
-        if len / 8 > self.granules.len() as u64 {
-            self.granules.retain(|granule, list| {
-                let low = address.max(*granule);
-                let high = end.min(granule.saturating_add(8));
-                let mask = parts(low, high.saturating_sub(low)).next().map_or(0, |(_, m)| m);
-                keep(list, mask)
-            });
-        } else {
-            for (granule, mask) in parts(address, len) {
-                if let Some(list) = self.granules.get_mut(&granule)
-                    && !keep(list, mask)
-                {
-                    self.granules.remove(&granule);
-                }
-            }
-        }
+        let emptied = self.granules.extract_if(address & !7..end, |granule, list| {
+            let low = address.max(*granule);
+            let high = end.min(granule.saturating_add(8));
+            !keep(list, parts(low, high - low).next().map_or(0, |(_, mask)| mask))
+        });
+        emptied.for_each(drop);
         if dropped {
             self.filter.fill((TargetAccess::default(), 0));
         }

@@ -377,3 +377,25 @@ fn the_accesses_of_many_detached_threads_are_thinned_out_and_counted() {
     assert_eq!((readers.len(), readers[0], readers[127]), (128, 1, 1000));
     assert_eq!(exact.cut, 1000 - 128);
 }
+
+#[test]
+fn forgetting_many_stacks_keeps_the_many_accesses_beside_them() {
+    const STACK: u64 = 8 << 20;
+    let mut hb = HappensBefore::new(Keep::Full);
+    hb.created(MAIN, ThreadId(1));
+    let mut exact: Exact<()> = Exact::new();
+    let races = |exact: &mut Exact<()>, thread, address| {
+        let flags = AccessFlags { write: true, atomic: false, inexact: false };
+        let target = TargetAccess { thread: ThreadId(thread), site: 0, address, size: 4, flags };
+        !exact.access(&hb, target, || ()).is_empty()
+    };
+    // Each stack begins in the middle of a granule.
+    let starts = (1..100_000).map(|n| 2 * n * STACK + 4);
+    for start in starts.clone() {
+        assert!(!races(&mut exact, 0, start - 4) && !races(&mut exact, 0, start));
+        exact.forgotten(start, STACK);
+    }
+    for start in starts {
+        assert!(races(&mut exact, 1, start - 4) && !races(&mut exact, 1, start));
+    }
+}
