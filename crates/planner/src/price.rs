@@ -9,8 +9,8 @@
 use crate::item::{Observation, RunEnd, Scope};
 use deadheat_model::cost::{Cost, Counts};
 
-/// The cost that counts as one second of a price. A virtual machine with a 2 GHz Xeon does about that much in a second. A fast machine does
-/// twice as much, but the price must hold on both.
+/// The cost that counts as one second of a price. A fast machine does about twice as much in a second. A slow one may need
+/// several seconds for it, above all in unoptimised code, most of whose instructions are not counted.
 pub const SECOND: Cost = 500_000;
 /// What each threaded test adds to the price.
 pub const PER_TEST: Cost = SECOND * 3 / 20;

@@ -15,7 +15,7 @@ use deadheat_wire::plan::Plan;
 /// How often the limit is lowered at most, and the part of the shortest stall by which it is.
 const MAX_ROUNDS: u32 = 4;
 const STEP_DIVISOR: u64 = 8;
-/// The runs that one lowering takes at least. It only makes the reported stall more exact, so costly runs go without it.
+/// The runs that one lowering takes at least. It seldom changes more than the reported stall, so costly runs go without it.
 const RUNS_PER_ROUND: u32 = 4;
 
 impl Minimiser<'_> {
