@@ -320,10 +320,13 @@ impl<'a> Session<'a> {
 fn trusted(options: &Options, work: impl Fn(&Options) -> Result<Hunt, HuntError>) -> Result<Hunt, HuntError> {
     let was_trusted = in_place::difference().is_none();
     let hunt = work(options);
-    let Some(part) = in_place::difference().filter(|_| was_trusted) else {
+    let Some(difference) = in_place::difference().filter(|_| was_trusted) else {
         return hunt;
     };
-    let notice = Notice::InPlaceDiffered(part);
+    let notice = Notice::InPlaceDiffered {
+        command: difference.command.clone(),
+        part: difference.part,
+    };
     Progress::new(options.quiet).print(&format!("deadheat: {notice}"));
     let mut hunt = work(&Options {
         reuse: false,

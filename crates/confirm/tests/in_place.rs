@@ -179,7 +179,7 @@ impl Pair {
                 (&self.fresh.program.file, &self.fresh.program.args)
             ),
         }
-        assert_eq!(in_place::difference(), None);
+        assert!(in_place::difference().is_none(), "{:?}", in_place::difference());
     }
 }
 

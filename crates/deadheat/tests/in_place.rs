@@ -136,6 +136,24 @@ fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
     if is_supported(&place) {
         let (status, printed) = place.run(&["hunt", "--", "./order"]);
         assert!(status == 1 && printed.contains("the work is repeated"), "{printed}");
+        assert!(printed.contains("a run of `./order` in place differed"), "{printed}");
+    }
+}
+
+#[test]
+fn a_difference_that_does_not_recur_in_place_repeats_no_work() {
+    let place = Place::new("in-place-disturbed");
+    // Only the first run in place can create the directory, and it fails.
+    let disturbed = format!(
+        r#"int mkdir(const char *, unsigned); if (!msync((void *)0x130060000000, 1, 1) && !mkdir({:?}, 0700)) return 3; pthread_t a, b;"#,
+        place.join("once")
+    );
+    let source = ORDER.replace("pthread_t a, b;", &disturbed).replace("CHECK", "first");
+    place.build("order", &source.replace("ROUNDS", "2"));
+    if is_supported(&place) {
+        let (status, printed) = place.run(&["hunt", "--no-isolation", "--", "./order"]);
+        assert!(place.join("once").exists(), "{printed}");
+        assert!(status == 0 && !printed.contains("the work is repeated"), "{printed}");
     }
 }
 

@@ -118,8 +118,13 @@ pub enum Notice {
     Counter(String),
     /// The exhaustive search has ended at a call of this function.
     UnlistedCall(String),
-    /// This part of the records differed between a run in place and its repetition.
-    InPlaceDiffered(&'static str),
+    /// A run in place has differed from its repetition.
+    InPlaceDiffered {
+        /// The program's name and arguments.
+        command: String,
+        /// The part of the records that differs.
+        part: &'static str,
+    },
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -346,9 +351,9 @@ impl fmt::Display for Notice {
             Notice::NoDebugInformation => {
                 f.write_str("the program has no debug information, so stacks and variables have no names; build it with -g, and do not strip it")
             }
-            Notice::InPlaceDiffered(part) => write!(
+            Notice::InPlaceDiffered { command, part } => write!(
                 f,
-                "a run in place differed from the same run in a fresh process (in `{part}`), so the work is repeated with a process for each run; DEADHEAT_SWITCHING=kernel does that from the start"
+                "a run of `{command}` in place differed from the same run in a fresh process (in `{part}`), so the work is repeated with a process for each run; DEADHEAT_SWITCHING=kernel does that from the start"
             ),
             Notice::NoStoredCandidates => {
                 f.write_str("no candidates are stored for this program and input; run `deadheat detect` first")

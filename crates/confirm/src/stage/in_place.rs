@@ -4,7 +4,7 @@ mod checking;
 mod from_start;
 pub(super) mod state;
 
-pub use checking::difference;
+pub use checking::{Difference, difference};
 pub use state::obstacle;
 
 use super::place::unusual_stack;
@@ -54,13 +54,17 @@ impl Stage {
         let lacks_snapshot = begin == Begin::Anywhere && self.serving.in_place.lacks_snapshot.load(Relaxed);
         let is_pytest = self.program.python_test().is_some();
         let needs_checkpoint = || (is_pytest || lacks_snapshot) && self.checkpoints.may_pay();
-        let mut run = None;
-        if self.may_run_in_place(plan, begin) && needs_checkpoint() {
-            run = self.by_checkpoint(plan, Some(begin))?;
-        }
-        if run.is_none() && self.may_run_in_place(plan, begin) && !needs_checkpoint() {
-            run = self.by_servers_worker(plan, begin)?;
-        }
+        let in_place = || {
+            let mut run = None;
+            if self.may_run_in_place(plan, begin) && needs_checkpoint() {
+                run = self.by_checkpoint(plan, Some(begin))?;
+            }
+            if run.is_none() && self.may_run_in_place(plan, begin) && !needs_checkpoint() {
+                run = self.by_servers_worker(plan, begin)?;
+            }
+            Ok(run)
+        };
+        let run = in_place()?;
         self.host.in_place.add(|| match (&run, begin) {
             (Some(_), _) => "in place".into(),
             (None, Begin::Fresh) => "repeated in a fresh process".into(),
@@ -70,7 +74,8 @@ impl Stage {
             true => self.by_checkpoint(plan, None),
             false => self.by_server(plan),
         };
-        run.map(|run| checking::checked(run, &self.serving.in_place.has_failed, repeat))
+        let has_failed = &self.serving.in_place.has_failed;
+        run.map(|run| checking::checked(run, &self.program, has_failed, repeat, in_place))
             .transpose()
     }
 

@@ -1,6 +1,7 @@
 //! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
 
 use super::state::{SETTING, Setting};
+use crate::Program;
 use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -10,25 +11,36 @@ const FIRST: u64 = 16;
 const INTERVAL: u64 = 200;
 /// The distance in the checking mode, which also repeats all of the first runs. It shares no factor with the cycles of the searches.
 const CHECKED_INTERVAL: u64 = 11;
-/// So many further fresh processes must agree before a difference counts.
+/// So many further fresh processes must agree before a difference counts, and it must recur in one of as many further runs in place.
 const CONFIRMATIONS: usize = 4;
 /// Kernel threads would take too long for a run with more switches.
 const MAX_SWITCHES: u64 = 100_000;
 
 static RUNS: AtomicU64 = AtomicU64::new(0);
-static DIFFERENCE: OnceLock<String> = OnceLock::new();
+static DIFFERENCE: OnceLock<Difference> = OnceLock::new();
+
+/// How a run in place has differed from the same run in a fresh process.
+#[derive(Debug)]
+pub struct Difference {
+    /// The program's name and arguments.
+    pub command: String,
+    /// The part of the records that differs.
+    pub part: &'static str,
+}
 
 /// The first difference that was found. No run is made in place after it, and the caller must repeat the work that it has had done so far.
-pub fn difference() -> Option<&'static str> {
-    DIFFERENCE.get().map(String::as_str)
+pub fn difference() -> Option<&'static Difference> {
+    DIFFERENCE.get()
 }
 
 /// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
 /// `has_failed` says whether an earlier run of its stage has failed. The first that does is always repeated.
 pub(super) fn checked(
     run: Run,
+    program: &Program,
     has_failed: &AtomicBool,
     repeat: impl Fn() -> Result<Option<Run>, RunError>,
+    repeat_in_place: impl Fn() -> Result<Option<Run>, RunError>,
 ) -> Result<Run, RunError> {
     let has_ended = |run: &Run| !matches!(run.end, End::Stopped(_));
     let is_first_failure = || run.end != End::Exit(0) && !has_failed.swap(true, Relaxed);
@@ -52,6 +64,16 @@ pub(super) fn checked(
     if *SETTING == Setting::Check {
         return Err(RunError::InPlace(difference.details));
     }
-    DIFFERENCE.get_or_init(|| difference.part.into());
+    // A bad reset recurs, since nothing repairs it. A disturbance from outside, such as a late packet, has hit this run alone.
+    for _ in 0..CONFIRMATIONS {
+        if repeat_in_place()?.is_none_or(|again| again.difference(&fresh).is_some()) {
+            let words = [&program.name].into_iter().chain(&program.args);
+            DIFFERENCE.get_or_init(|| Difference {
+                command: Vec::from_iter(words.map(|word| word.to_string_lossy())).join(" "),
+                part: difference.part,
+            });
+            break;
+        }
+    }
     Ok(fresh)
 }
