@@ -42,9 +42,10 @@ pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
     all.insert(finding.fingerprint.clone(), finding);
 }
 
-/// The stronger verdict stands, of equal ones the first; the other input is noted.
+/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted.
 fn merged(first: Finding, second: Finding) -> Finding {
-    let (mut better, other) = if (first.verdict, first.counts_as()) >= (second.verdict, second.counts_as()) {
+    let rank = |finding: &Finding| (finding.verdict, finding.counts_as(), finding.story.is_some());
+    let (mut better, other) = if rank(&first) >= rank(&second) {
         (first, second)
     } else {
         (second, first)

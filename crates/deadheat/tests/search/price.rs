@@ -100,6 +100,32 @@ fn the_share_of_a_test_bounds_the_runs_that_examine_its_timing_assumption() {
 }
 
 #[test]
+fn a_race_that_another_test_has_explained_gets_only_its_proof() {
+    let place = Place::new("price-explained");
+    // The lock orders the stores in the first run, so only a directed try proves their race.
+    let source = r#"
+#include <pthread.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+volatile int shared;
+static void pass(void) { pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); }
+static void *later(void *unused) { pass(); shared = 2; return unused; }
+int main(void) {
+    pthread_t thread;
+    pthread_create(&thread, 0, later, 0);
+    shared = 1;
+    pass();
+    pthread_join(thread, 0);
+}"#;
+    let program = place.build("test", source);
+    let tests = (0..6).map(|n| format!("add_test(test{n} {} {n})\n", program.display()));
+    place.write("CTestTestfile.cmake", &String::from_iter(tests));
+    let suite = report(&place, &["test", "--no-reuse", "."]).unwrap();
+    let (race, last) = (&suite["findings"][0], &suite["tests"][5]);
+    assert!(race["tests"][5] == "test5" && race["story"].is_object(), "{race}");
+    assert!(last["runs"].as_u64().unwrap() < 40, "{last}");
+}
+
+#[test]
 fn the_advice_is_about_what_makes_a_suite_incomplete() {
     let place = Place::new("price-advice");
     let source = format!(

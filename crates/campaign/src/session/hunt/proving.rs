@@ -151,6 +151,15 @@ impl Trials {
         }
     }
 
+    /// Settles the proven races that another test has explained. They get no further tries and no short trace.
+    fn settle_known(&mut self, subject: &Subject<'_>) {
+        for (candidate, case) in self.candidates.iter().zip(&mut self.cases) {
+            if case.shown.is_some() && case.harm.is_none() && subject.is_known(candidate) {
+                case.settled = Some(Settled::Proven);
+            }
+        }
+    }
+
     fn take(&self, group: &Group) -> Taken {
         let of = |cases: &[Case], members: &[usize]| {
             Taken::Pairs(members.iter().map(|index| cases[*index].clone()).collect())
@@ -283,11 +292,7 @@ impl Races {
             cycles,
             order,
         };
-        for (candidate, case) in trials.candidates.iter().zip(&mut trials.cases) {
-            if case.shown.is_some() && subject.is_known(candidate) {
-                case.settled.get_or_insert(Settled::Proven);
-            }
-        }
+        trials.settle_known(subject);
         let explained = if subject.explains(proven) {
             proven.races_per_object()
         } else {
@@ -326,8 +331,20 @@ impl Races {
         let (trials, judge, stop) = (&mut self.trials, subject.judge(), subject.stopper());
         trials.link_to_proven(|candidate| phase.sites.unordered_proves() && subject.library_may_order(candidate));
         let open = trials.open_groups();
+        let is_known = |index: &usize| subject.is_known(&trials.candidates[*index]);
         let job = |item: &Item| match *item {
-            Item::Try { group, until, tries } => Some((open.get(group)?, until, tries)),
+            Item::Try {
+                group,
+                until,
+                mut tries,
+            } => {
+                let group = open.get(group)?;
+                // Another test has looked for the failures of these races, so their proof is all that is needed.
+                if matches!(group, Group::Races(members) if members.iter().all(is_known)) {
+                    (tries.if_proven, tries.both_orders) = (0, false);
+                }
+                Some((group, until, tries))
+            }
             _ => None,
         };
         let jobs = batch.items.iter().filter_map(job).collect();
@@ -367,6 +384,7 @@ impl Races {
             subject.or_note(subject.save_group(group, trials, phase));
             results.extend((!stop()).then_some(observation));
         }
+        trials.settle_known(subject);
         subject.progress.known(&trials.cases);
         results
     }
