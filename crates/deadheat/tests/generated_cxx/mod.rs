@@ -75,6 +75,12 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
         }
     }
 
+    let (_, report) = test("MissingSample", "normal");
+    assert!(
+        report.contains("take() -> 0") && !report.contains("like ARM"),
+        "{report}"
+    );
+
     // A race is found behind one that is reported, and behind one that is suppressed.
     place.write("known.supp", "race:TwoRaces::count\n");
     for (options, count) in [(&[][..], "2 real"), (&["--suppressions", "known.supp"], "1 real")] {

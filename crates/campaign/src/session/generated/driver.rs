@@ -16,6 +16,7 @@ use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_confirm::{GeneratedTest, RunError, Stage};
+use deadheat_model::weak::MemoryModel;
 use deadheat_model::{MisuseKind, Verdict};
 use deadheat_planner::Effort;
 use deadheat_planner::scenarios::{Known, Patience, ScenarioItem, ScenarioPlanner};
@@ -228,9 +229,10 @@ impl<'a> Driver<'a> {
             if search.serial_failure.is_some() {
                 break;
             }
-            self.hunt_scenario(scenario, search.lead.as_ref())?;
+            let lead = search.lead.map(|lead| self.without_weak_memory(lead)).transpose()?;
+            self.hunt_scenario(scenario, lead.as_ref())?;
             // A lead that is suppressed or in the baseline must not hide the next.
-            if search.lead.is_none() || self.has_finding {
+            if lead.is_none() || self.has_finding {
                 break;
             } else if self.must_stop() {
                 self.leave(Remaining::Scenarios);
@@ -323,6 +325,7 @@ impl<'a> Driver<'a> {
             };
             lead = less;
         }
+        let lead = self.without_weak_memory(lead)?;
         self.stage.set_deadline(deadline);
         let urgency = self.leads.urgency(&lead.sign, &lead.scenario);
         self.leads.dismiss([original], &lead.scenario);
@@ -331,6 +334,27 @@ impl<'a> Driver<'a> {
             return Ok(());
         }
         self.hunt_scenario(&lead.scenario, Some(&lead))
+    }
+
+    /// Replaces a lead that x86-64 cannot show, if a plain interleaving has its sign too. Its report would suggest that only other processors fail.
+    fn without_weak_memory(&self, lead: Lead) -> Result<Lead, RunError> {
+        if lead.is_on_x86 {
+            return Ok(lead);
+        }
+        let options = &Options {
+            memory_model: MemoryModel::Sc,
+            ..self.options.clone()
+        };
+        let urgency = |sign: &Sign| match sign.stands_for(&lead.sign) {
+            true => Urgency::Now,
+            false => Urgency::Known,
+        };
+        let searcher = Searcher {
+            options,
+            ..self.searcher()
+        };
+        let search = searcher.search(&lead.scenario, Patience::Fixed(lead.runs + SHRINKING_RUNS), &urgency)?;
+        Ok(search.lead.unwrap_or(lead))
     }
 
     /// Has the panic of a probe proven by a whole hunt. If it `may_be_known`, it is taken for any failure that a search has shown.

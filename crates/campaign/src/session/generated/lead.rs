@@ -51,6 +51,8 @@ pub(super) struct Lead {
     pub runs: u64,
     /// The races of that run, all of which a hunt tries to prove.
     pub races: Vec<Sign>,
+    /// Whether x86-64 can show that run.
+    pub is_on_x86: bool,
 }
 
 impl Lead {
@@ -63,6 +65,7 @@ impl Lead {
             sign: Sign::SerialPanic(message.into()),
             runs: 0,
             races: Vec::new(),
+            is_on_x86: true,
         })
     }
 

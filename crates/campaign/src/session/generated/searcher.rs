@@ -5,12 +5,12 @@ use crate::findings::scenario::violation;
 use crate::options::Options;
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::site_index::SiteIndex;
-use crate::search::{scripted, summary};
+use crate::search::{scripted, summary, weak};
 use deadheat_api::protocol::check::Verdict;
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_api::protocol::{PROBE, RUN};
-use deadheat_confirm::{Executor, GeneratedTest, Outcome, RunError, Stage, note_concurrent_crash};
+use deadheat_confirm::{Executor, GeneratedTest, Outcome, Run, RunError, Stage, note_concurrent_crash};
 use deadheat_dpor::Bounds;
 use deadheat_planner::policies::Policies;
 use deadheat_planner::scenarios::{Known, Patience, Probe, ScenarioRun, ScenarioSearch, Searched};
@@ -56,7 +56,7 @@ impl Search {
     fn note(
         &mut self,
         scenario: &Scenario,
-        (plan, runs): (&Plan, u64),
+        (plan, run, runs): (&Plan, &Run, u64),
         signs: &[Sign],
         urgency: &dyn Fn(&Sign) -> Urgency,
     ) {
@@ -68,6 +68,7 @@ impl Search {
                 sign: sign.clone(),
                 runs,
                 races: Vec::from_iter(signs.iter().filter(|sign| matches!(sign, Sign::Race(_))).cloned()),
+                is_on_x86: weak::is_on_x86(run),
             };
             match urgency(sign) {
                 Urgency::Now => _ = self.lead.get_or_insert_with(lead),
@@ -206,7 +207,7 @@ impl Searcher<'_> {
         let (mut detection, mut signs, mut is_unjudged) = (first, None, false);
         loop {
             let run = &detection.first;
-            let plan = (&detection.plan, search.runs());
+            let plan = (&detection.plan, run, search.runs());
             let shown = signs.unwrap_or_else(|| Sign::of(stage, self.sites, &detection));
             result.note(scenario, plan, &shown, urgency);
             // A race shows in most schedules, and would need a second run in each.
@@ -235,7 +236,7 @@ impl Searcher<'_> {
             {
                 let plan = Executor::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
                 let uses = Sign::of_listing(&stage.executor().run(&plan)?);
-                result.note(scenario, (&plan, search.runs() - 1), &uses, urgency);
+                result.note(scenario, (&plan, run, search.runs() - 1), &uses, urgency);
                 search.charge(cost);
             }
             let goes_on = result.lead.is_none() && !detection.was_stopped() && !stage.stopped();

@@ -146,6 +146,32 @@ TEST(Faulty, WrongResult) {
         .run();
 }
 
+/// A sample is counted before it is stored. The search first shows that by a stale read, but x86-64 can show it too.
+struct Sample {
+    void put() {
+        count.fetch_add(1, std::memory_order_relaxed);
+        value.store(1, std::memory_order_relaxed);
+        total.fetch_add(1, std::memory_order_relaxed);
+    }
+
+    int take() {
+        int counted = count.load(std::memory_order_relaxed);
+        static_cast<void>(total.load(std::memory_order_relaxed));
+        int result = counted ? value.load(std::memory_order_relaxed) : -1;
+        count.store(0, std::memory_order_relaxed);
+        return result;
+    }
+
+    std::atomic<int> count{0}, value{0}, total{0};
+};
+
+TEST(Faulty, MissingSample) {
+    deadheat::Test([] { return Sample(); })
+        .op("put", [](auto& sample) { sample.put(); })
+        .op("take", [](auto& sample) { return sample.take(); })
+        .run();
+}
+
 /// `set` does not take the lock, so it can notify between the waiter's check and its wait.
 struct Event {
     void set() {
