@@ -58,6 +58,7 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
             Treatment::Both | Treatment::PlainOnly => {
                 if treatment == Treatment::Both {
                     crate::system_calls::route(&ir, function);
+                    crate::time_stamps::route(&ir, function);
                 }
                 let mut watched = watched_statements::find(&ir, function, has_assembly);
                 unit.no_sanitize += u32::from(crate::exemptions::apply(function, &mut watched));

@@ -47,6 +47,7 @@ mod shim;
 mod statement;
 mod system_calls;
 mod tables;
+mod time_stamps;
 mod units;
 mod used_lanes;
 mod variable_lifetime;

@@ -76,3 +76,13 @@ interpose! {
         (clock::uptime() / TICK_OF_TIMES) as libc::clock_t
     }
 }
+
+/// The program has read this count from the time-stamp counter. Under control, it gets the virtual clock's nanoseconds.
+#[unsafe(no_mangle)]
+extern "C" fn dh_time_stamp(real: u64) -> u64 {
+    let Some(t) = crate::sched::running::me() else {
+        return real;
+    };
+    t.frame.set(crate::base::frames::frame!());
+    read(t, libc::CLOCK_MONOTONIC)
+}
