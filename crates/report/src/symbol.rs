@@ -167,10 +167,15 @@ impl Symboliser {
             }
         }
         let mut line = |frame: &Frame| self.sources.lines(&frame.directory, &frame.file)?.get(frame.line as usize - 1).cloned();
+        candidates.retain(|candidate| !(is_lock && candidate.is_pointer));
         let mut lines = Vec::new();
         for stack in accesses {
             // A line that selects no member has its pointer from the caller. The callers of any other line speak of other objects.
-            for line in crate::frame::user_frames(stack).into_iter().take(CALLERS).filter_map(&mut line) {
+            for frame in crate::frame::user_frames(stack).into_iter().take(CALLERS) {
+                let Some(line) = line(frame) else { continue };
+                if let Some(name) = fields::own_member(&candidates, &frame.function, &line) {
+                    return Some(name);
+                }
                 let selects = line.contains("->") || line.contains('.');
                 lines.push(line);
                 if selects {
@@ -178,7 +183,6 @@ impl Symboliser {
                 }
             }
         }
-        candidates.retain(|candidate| !(is_lock && candidate.is_pointer));
         fields::chosen(candidates, &lines)
     }
 

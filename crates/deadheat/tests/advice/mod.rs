@@ -122,6 +122,8 @@ fn fields_of_heap_blocks_are_named_and_a_missing_lock_is_tested() {
         "on field `Cache.stats.misses` of a heap block",
         "on field `Cache.keys` (`std::vector<int>`)",
         "on field `Slot.state`",
+        // The caller's line selects a member of another type that fits the block.
+        "on field `Queue.count`",
         // A type of the same size is no reason to name a field.
         "on heap block of 16 bytes, offset 4",
         "so hold it there too",

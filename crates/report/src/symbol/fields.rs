@@ -28,12 +28,27 @@ pub(super) struct Candidate {
     pub is_pointer: bool,
 }
 
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .filter(|word| word.starts_with(|c: char| !c.is_numeric()))
+}
+
+/// The one candidate that is a member of the function's own class, and that this line of the function names. C++ needs no `this->` for it.
+pub(super) fn own_member(candidates: &[Candidate], function: &str, line: &str) -> Option<SourceName> {
+    let scope = function.split(['(', '<']).next()?;
+    let is_own = |name: &&SourceName| {
+        name.name.split_once('.').is_some_and(|(class, member)| {
+            let is_named = words(member).all(|word| words(line).any(|own| own == word));
+            is_named && scope.split("::").any(|part| part == class)
+        })
+    };
+    let mut own = candidates.iter().map(|candidate| &candidate.name).filter(is_own);
+    let first = own.next()?;
+    own.all(|other| other.name == first.name).then(|| first.clone())
+}
+
 /// The candidate that the words of these source lines confirm, unless others contradict it. `lines` is empty if the source is missing.
 pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option<SourceName> {
-    fn words(text: &str) -> impl Iterator<Item = &str> {
-        text.split(|c: char| !c.is_alphanumeric() && c != '_')
-            .filter(|word| word.starts_with(|c: char| !c.is_numeric()))
-    }
     let fields = |candidate: &Candidate| candidate.name.name.split_once('.').unwrap_or_default().1.to_owned();
     let is_named = |word: &str| lines.iter().any(|line| words(line).any(|own| own == word));
     let is_selected = |word: &str| lines.iter().any(|line| selects(line, word));
