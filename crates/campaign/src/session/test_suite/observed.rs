@@ -75,11 +75,11 @@ fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Fi
         &Earlier::default(),
     );
     let (untracked, mut names) = (sites.untracked_code(), Names::new(sites));
+    let mut places = [untracked.clone(), unseen_places(&listing.run.records, sites)].concat();
+    places.sort();
+    places.dedup();
     for candidate in candidates.in_order() {
-        let unproven = match (
-            candidate.precise,
-            [untracked.clone(), unseen_places(&listing.run.records, sites)].concat(),
-        ) {
+        let unproven = match (candidate.precise, places.clone()) {
             (true, _) if untracked.is_empty() => None,
             (_, places) if places.is_empty() => Some(Unproven::NotShown),
             (_, places) => Some(Unproven::UnseenCode { places }),
