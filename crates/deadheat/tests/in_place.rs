@@ -143,17 +143,19 @@ fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
 #[test]
 fn a_difference_that_does_not_recur_in_place_repeats_no_work() {
     let place = Place::new("in-place-disturbed");
-    // Only the first run in place can create the directory, and it fails.
-    let disturbed = format!(
-        r#"int mkdir(const char *, unsigned); if (!msync((void *)0x130060000000, 1, 1) && !mkdir({:?}, 0700)) return 3; pthread_t a, b;"#,
-        place.join("once")
-    );
-    let source = ORDER.replace("pthread_t a, b;", &disturbed).replace("CHECK", "first");
-    place.build("order", &source.replace("ROUNDS", "2"));
+    // The first run of each worker fails, and leaves a mark in an unused part of a mapping that is not restored.
+    let disturbed = r#"
+__attribute__((noinline, disable_sanitizer_instrumentation)) static int is_disturbed(void) {
+    char *page = (char *)0x130060000000;
+    return !msync(page, 1, 1) && !page[2048] && ++page[2048];
+}
+int main"#;
+    let source = ORDER.replace("int main", disturbed).replace("ROUNDS", "2");
+    place.build("order", &source.replace("assert(CHECK)", "return is_disturbed()"));
     if is_supported(&place) {
-        let (status, printed) = place.run(&["hunt", "--no-isolation", "--", "./order"]);
-        assert!(place.join("once").exists(), "{printed}");
+        let (status, printed) = counted(&mut place.tool(&["hunt", "--", "./order"]));
         assert!(status == 0 && !printed.contains("the work is repeated"), "{printed}");
+        assert!(count(&printed, "in place") > 10, "{printed}");
     }
 }
 

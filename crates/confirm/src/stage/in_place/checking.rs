@@ -1,7 +1,7 @@
 //! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
 
 use super::state::{SETTING, Setting};
-use crate::Program;
+use crate::run::program::Program;
 use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
