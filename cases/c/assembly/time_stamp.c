@@ -17,13 +17,28 @@ static unsigned long by_wide_assembly(void) {
     return high << 32 | low;
 }
 
+static unsigned long joined_in_assembly(void) {
+    unsigned long count;
+    __asm__ volatile("rdtsc; shlq $32, %%rdx; orq %%rdx, %0" : "=a"(count) : : "rdx");
+    return count;
+}
+
+static unsigned long moved_in_assembly(void) {
+    unsigned low, high;
+    __asm__ volatile(".byte 0x0f, 0x31; movl %%edx, %0; movl %%eax, %1; xorl %%eax, %%eax; cpuid"
+                     : "=r"(high), "=r"(low) : : "rax", "rbx", "rcx", "rdx");
+    return (unsigned long)high << 32 | low;
+}
+
 static void *sleeper(void *unused) {
     unsigned processor;
-    unsigned long before[] = {__rdtsc(), __rdtscp(&processor), __builtin_readcyclecounter(), by_assembly(), by_wide_assembly()};
+    unsigned long before[] = {__rdtsc(), __rdtscp(&processor), __builtin_readcyclecounter(), by_assembly(), by_wide_assembly(),
+                              joined_in_assembly(), moved_in_assembly()};
     usleep(50000);
-    unsigned long after[] = {by_wide_assembly(), __rdtsc(), __rdtscp(&processor), __builtin_readcyclecounter(), by_assembly()};
+    unsigned long after[] = {moved_in_assembly(), __rdtsc(), __rdtscp(&processor), __builtin_readcyclecounter(), by_assembly(),
+                             by_wide_assembly(), joined_in_assembly()};
     // Every processor counts at 500 MHz or more. Readings from two different clocks would be far apart.
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 7; i++)
         assert(after[i] - before[i] > 25000000 && after[i] - before[i] < 100000000000);
     return unused;
 }

@@ -321,13 +321,19 @@ fn trusted(options: &Options, work: impl Fn(&Options) -> Result<Hunt, HuntError>
     let was_trusted = in_place::difference().is_none();
     let hunt = work(options);
     let Some(difference) = in_place::difference().filter(|_| was_trusted) else {
-        return hunt;
+        let (mut hunt, runs) = (hunt?, in_place::take_isolated_differences());
+        hunt.report
+            .notices
+            .extend((runs > 0).then_some(Notice::InPlaceDisturbed { runs }));
+        return Ok(hunt);
     };
     let notice = Notice::InPlaceDiffered {
         command: difference.command.clone(),
         part: difference.part,
     };
     Progress::new(options.quiet).print(&format!("deadheat: {notice}"));
+    // These belong to the work that is discarded.
+    in_place::take_isolated_differences();
     let mut hunt = work(&Options {
         reuse: false,
         ..options.clone()

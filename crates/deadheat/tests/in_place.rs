@@ -141,7 +141,7 @@ fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
 }
 
 #[test]
-fn a_difference_that_does_not_recur_in_place_repeats_no_work() {
+fn a_difference_that_does_not_recur_in_place_is_shown_and_repeats_no_work() {
     let place = Place::new("in-place-disturbed");
     // The first run of each worker fails, and leaves a mark in an unused part of a mapping that is not restored.
     let disturbed = r#"
@@ -155,6 +155,7 @@ int main"#;
     if is_supported(&place) {
         let (status, printed) = counted(&mut place.tool(&["hunt", "--", "./order"]));
         assert!(status == 0 && !printed.contains("the work is repeated"), "{printed}");
+        assert!(printed.contains("of the sampled runs in place differed"), "{printed}");
         assert!(count(&printed, "in place") > 10, "{printed}");
     }
 }

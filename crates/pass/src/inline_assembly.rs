@@ -29,6 +29,12 @@ pub fn source(instruction: Value) -> Option<(String, String)> {
     callee(instruction).map(|callee| (text(callee), string(callee, LLVMGetInlineAsmConstraintString)))
 }
 
+/// Whether the instruction calls assembly in Intel syntax.
+pub fn is_intel(instruction: Value) -> bool {
+    let dialect = callee(instruction).map(|callee| llvm!(LLVMGetInlineAsmDialect(callee)));
+    dialect == Some(LLVMInlineAsmDialect::LLVMInlineAsmDialectIntel)
+}
+
 /// Whether the instruction is assembly across which the compiler moves no access.
 pub fn clobbers_memory(instruction: Value) -> bool {
     callee(instruction).is_some_and(|callee| string(callee, LLVMGetInlineAsmConstraintString).contains("~{memory}"))
@@ -44,8 +50,7 @@ pub fn has_accesses(ir: &Ir) -> bool {
 /// The effects of a call of assembly, and the values of its operands.
 fn decode(ir: &Ir, call: Value) -> Option<(Effects, Vec<Value>)> {
     let callee = callee(call)?;
-    let is_intel = llvm!(LLVMGetInlineAsmDialect(callee)) == LLVMInlineAsmDialect::LLVMInlineAsmDialectIntel;
-    let statements = assembly_syntax::parse(&text(callee), is_intel);
+    let statements = assembly_syntax::parse(&text(callee), is_intel(call));
     let (operands, values) = assembly_operands::of_call(ir, call, &string(callee, LLVMGetInlineAsmConstraintString));
     let file_level = string(ir.module, LLVMGetModuleInlineAsm).to_ascii_lowercase();
     let is_macro = |name: &str| {

@@ -2,23 +2,36 @@
 //!
 //! The instruction stays, and a program without the runtime keeps its value.
 
+use crate::assembly_syntax::{self, Argument, Statement};
 use crate::ir::{self, C_CONVENTION, Ir, Type, Value, llvm};
 use crate::{assembly_operands, inline_assembly};
 use llvm_sys::core::*;
-use llvm_sys::{LLVMIntPredicate, LLVMLinkage, LLVMOpcode};
+use llvm_sys::{LLVMIntPredicate, LLVMLinkage, LLVMOpcode, LLVMTypeKind};
+use std::collections::HashMap;
 
 /// The registers with the low and the high half of the count.
 const RAX: u8 = 0;
 const RDX: u8 = 2;
 
-/// Where a call's result has the count.
-#[derive(Clone, Copy)]
-enum Count {
+/// The part of the count that a register holds.
+#[derive(Clone, Copy, PartialEq)]
+enum Part {
+    Low,
+    High,
+    /// The high half, shifted into its place.
+    Shifted,
     Whole,
-    FirstField,
-    /// The positions of the low and the high half.
-    Halves(u32, u32),
 }
+
+/// A register, or an operand for which the compiler chooses one.
+#[derive(PartialEq, Eq, Hash)]
+enum Place {
+    Register(u8),
+    Operand(usize),
+}
+
+/// The parts of the count in a call's result, with their positions.
+struct Count(Vec<(u32, Part)>);
 
 impl Count {
     fn of(ir: &Ir, call: Value) -> Option<Count> {
@@ -26,51 +39,105 @@ impl Count {
             return None;
         }
         let Some((text, constraints)) = inline_assembly::source(call) else {
-            return match ir::name(llvm!(LLVMGetCalledValue(call))).as_str() {
-                "llvm.x86.rdtsc" | "llvm.readcyclecounter" => Some(Count::Whole),
-                "llvm.x86.rdtscp" => Some(Count::FirstField),
-                _ => None,
-            };
+            let name = ir::name(llvm!(LLVMGetCalledValue(call)));
+            let reads = ["llvm.x86.rdtsc", "llvm.x86.rdtscp", "llvm.readcyclecounter"].contains(&name.as_str());
+            return reads.then(|| Count(vec![(0, Part::Whole)]));
         };
-        let mut statements = text.split([';', '\n']).map(str::trim);
-        let last = statements.rfind(|statement| !["", "lfence", "mfence"].contains(statement))?;
-        if !["rdtsc", "rdtscp"].contains(&last) {
-            return None;
-        }
         let (operands, _) = assembly_operands::of_call(ir, call, &constraints);
-        let position = |register: u8| {
-            let mut results = operands.iter().filter(|one| one.is_output && one.memory.is_none());
-            let at = results.position(|result| result.register == Some(register))? as u32;
-            Some(at)
+        let place = |number: usize| match operands.get(number).and_then(|operand| operand.register) {
+            Some(register) => Place::Register(register),
+            None => Place::Operand(number),
         };
-        let (low, high) = (position(RAX)?, position(RDX)?);
-        let is_integer = |at: u32| {
-            let kind = llvm!(LLVMGetTypeKind(LLVMStructGetTypeAtIndex(ir::type_of(call), at)));
-            kind == llvm_sys::LLVMTypeKind::LLVMIntegerTypeKind
-        };
-        (is_integer(low) && is_integer(high)).then_some(Count::Halves(low, high))
+        let held = follow(&assembly_syntax::parse(&text, inline_assembly::is_intel(call)), place)?;
+        let results = (0..operands.len()).filter(|&n| operands[n].is_output && operands[n].memory.is_none());
+        let types = fields(ir::type_of(call));
+        let parts = results.zip(types).zip(0..).filter_map(|((number, ty), at)| {
+            let is_integer = llvm!(LLVMGetTypeKind(ty)) == LLVMTypeKind::LLVMIntegerTypeKind;
+            Some((at, *held.get(&place(number)).filter(|_| is_integer)?))
+        });
+        Some(Count(parts.collect())).filter(|count| !count.0.is_empty())
     }
 
     /// The result with its count passed through `replace`.
-    fn replaced(self, ir: &Ir, result: Value, replace: impl Fn(Value) -> Value) -> Value {
-        let name = c"".as_ptr();
-        let field = |at: u32| llvm!(LLVMBuildExtractValue(ir.builder, result, at, name));
-        let with = |result: Value, at: u32, value: Value| {
-            let ty = llvm!(LLVMStructGetTypeAtIndex(ir::type_of(result), at));
-            let value = llvm!(LLVMBuildIntCast2(ir.builder, value, ty, 0, name));
-            llvm!(LLVMBuildInsertValue(ir.builder, result, value, at, name))
-        };
-        match self {
-            Count::Whole => replace(result),
-            Count::FirstField => with(result, 0, replace(field(0))),
-            Count::Halves(low, high) => {
-                let upper = ir.multiply(ir.widen(field(high)), ir.int(1 << 32));
-                let count = replace(ir.or(upper, ir.widen(field(low))));
-                let upper = llvm!(LLVMBuildLShr(ir.builder, count, ir.int(32), name));
-                with(with(result, low, ir.and(count, ir.int(u32::MAX.into()))), high, upper)
+    fn replaced(&self, ir: &Ir, result: Value, replace: impl Fn(Value) -> Value) -> Value {
+        let (name, types) = (c"".as_ptr(), fields(ir::type_of(result)));
+        let is_tuple = llvm!(LLVMGetTypeKind(ir::type_of(result))) == LLVMTypeKind::LLVMStructTypeKind;
+        let real = self.0.iter().fold(ir.int(0), |sum, &(at, part)| {
+            let field = match is_tuple {
+                true => llvm!(LLVMBuildExtractValue(ir.builder, result, at, name)),
+                false => result,
+            };
+            let scale = if part == Part::High { 1 << 32 } else { 1 };
+            ir.or(sum, ir.multiply(ir.widen(field), ir.int(scale)))
+        });
+        let count = replace(real);
+        self.0.iter().fold(result, |result, &(at, part)| {
+            let value = match part {
+                Part::Low => ir.and(count, ir.int(u32::MAX.into())),
+                Part::High => llvm!(LLVMBuildLShr(ir.builder, count, ir.int(32), name)),
+                Part::Shifted => ir.and(count, ir.int(u64::MAX << 32)),
+                Part::Whole => count,
+            };
+            let value = llvm!(LLVMBuildIntCast2(ir.builder, value, types[at as usize], 0, name));
+            match is_tuple {
+                true => llvm!(LLVMBuildInsertValue(ir.builder, result, value, at, name)),
+                false => value,
             }
-        }
+        })
     }
+}
+
+/// The types of a structure's fields, or the type itself.
+fn fields(ty: Type) -> Vec<Type> {
+    if llvm!(LLVMGetTypeKind(ty)) != LLVMTypeKind::LLVMStructTypeKind {
+        return vec![ty];
+    }
+    let positions = 0..llvm!(LLVMCountStructElementTypes(ty));
+    positions.map(|at| llvm!(LLVMStructGetTypeAtIndex(ty, at))).collect()
+}
+
+/// Where the parts of the count are after these statements. Returns none if they do more than move and join the halves.
+fn follow(statements: &[Statement], operand: impl Fn(usize) -> Place) -> Option<HashMap<Place, Part>> {
+    let reads =
+        |statement: &Statement| matches!(statement, Statement::Instruction(one) if one.mnemonic.starts_with("rdtsc"));
+    let mut held = HashMap::from([(Place::Register(RAX), Part::Low), (Place::Register(RDX), Part::High)]);
+    let place = |argument: &Argument| match argument {
+        Argument::Register(register) => register.number.map(Place::Register),
+        Argument::Operand(number, _) => Some(operand(*number)),
+        _ => None,
+    };
+    for statement in &statements[statements.iter().position(reads)? + 1..] {
+        let Statement::Instruction(instruction) = statement else {
+            return None;
+        };
+        let part = |argument: &Argument| held.get(&place(argument)?).copied();
+        let is = |names: &[&str]| {
+            let mut suffixes = names.iter().filter_map(|name| instruction.mnemonic.strip_prefix(name));
+            suffixes.any(|suffix| ["", "l", "q"].contains(&suffix))
+        };
+        let (to, new) = match &instruction.arguments[..] {
+            [] if is(&["lfence", "mfence", "nop"]) => continue,
+            [] if is(&["cpuid"]) => {
+                held.retain(|place, _| !matches!(place, Place::Register(0..4)));
+                continue;
+            }
+            [to, from] if is(&["mov"]) => (to, part(from)),
+            [to, from] if is(&["xor"]) && to == from => (to, None),
+            [to, Argument::Immediate(Some(32))] if is(&["shl", "sal"]) && part(to)? == Part::High => {
+                (to, Some(Part::Shifted))
+            }
+            [to, from] if is(&["or", "add", "xor"]) => match (part(to)?, part(from)?) {
+                (Part::Low, Part::Shifted) | (Part::Shifted, Part::Low) => (to, Some(Part::Whole)),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        match new {
+            Some(new) => held.insert(place(to)?, new),
+            None => held.remove(&place(to)?),
+        };
+    }
+    Some(held)
 }
 
 /// Passes each count that the function reads through the runtime.

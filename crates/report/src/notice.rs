@@ -125,6 +125,11 @@ pub enum Notice {
         /// The part of the records that differs.
         part: &'static str,
     },
+    /// Runs in place differed from the same runs in fresh processes, but their repetitions in place did not.
+    InPlaceDisturbed {
+        /// Their number.
+        runs: u64,
+    },
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -354,6 +359,10 @@ impl fmt::Display for Notice {
             Notice::InPlaceDiffered { command, part } => write!(
                 f,
                 "a run of `{command}` in place differed from the same run in a fresh process (in `{part}`), so the work is repeated with a process for each run; DEADHEAT_SWITCHING=kernel does that from the start"
+            ),
+            Notice::InPlaceDisturbed { runs } => write!(
+                f,
+                "{runs} of the sampled runs in place differed from a fresh process, whose result was used; the difference did not recur, but runs outside the sample may have differed too; DEADHEAT_SWITCHING=kernel gives each run a process"
             ),
             Notice::NoStoredCandidates => {
                 f.write_str("no candidates are stored for this program and input; run `deadheat detect` first")

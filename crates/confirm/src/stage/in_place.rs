@@ -4,7 +4,7 @@ mod checking;
 mod from_start;
 pub(super) mod state;
 
-pub use checking::{Difference, difference};
+pub use checking::{Difference, difference, take_isolated_differences};
 pub use state::obstacle;
 
 use super::place::unusual_stack;

@@ -17,6 +17,7 @@ const CONFIRMATIONS: usize = 4;
 const MAX_SWITCHES: u64 = 100_000;
 
 static RUNS: AtomicU64 = AtomicU64::new(0);
+static ISOLATED: AtomicU64 = AtomicU64::new(0);
 static DIFFERENCE: OnceLock<Difference> = OnceLock::new();
 
 /// How a run in place has differed from the same run in a fresh process.
@@ -31,6 +32,11 @@ pub struct Difference {
 /// The first difference that was found. No run is made in place after it, and the caller must repeat the work that it has had done so far.
 pub fn difference() -> Option<&'static Difference> {
     DIFFERENCE.get()
+}
+
+/// Takes the number of runs that have differed since the last call, although further runs in place agreed with a fresh process.
+pub fn take_isolated_differences() -> u64 {
+    ISOLATED.swap(0, Relaxed)
 }
 
 /// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
@@ -64,7 +70,7 @@ pub(super) fn checked(
     if *SETTING == Setting::Check {
         return Err(RunError::InPlace(difference.details));
     }
-    // A bad reset recurs, since nothing repairs it. A disturbance from outside, such as a late packet, has hit this run alone.
+    // A bad reset recurs while its worker lives. Otherwise it cannot be told from a disturbance, such as a late packet, and is only counted.
     for _ in 0..CONFIRMATIONS {
         if repeat_in_place()?.is_none_or(|again| again.difference(&fresh).is_some()) {
             let words = [&program.name].into_iter().chain(&program.args);
@@ -72,8 +78,9 @@ pub(super) fn checked(
                 command: Vec::from_iter(words.map(|word| word.to_string_lossy())).join(" "),
                 part: difference.part,
             });
-            break;
+            return Ok(fresh);
         }
     }
+    ISOLATED.fetch_add(1, Relaxed);
     Ok(fresh)
 }
