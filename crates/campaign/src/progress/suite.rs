@@ -39,6 +39,13 @@ impl State {
         self.line_with(self.price().map(|price| format!("{}, ", price.words())))
     }
 
+    /// The line for a log. It names the running tests, since one of them may be why nothing else changes.
+    fn log_line(&self) -> String {
+        let running = deadheat_report::reading::printable(&self.running.join(", "));
+        let label = if running.is_empty() { "" } else { "; running " };
+        format!("deadheat: {}{label}{running}\n", self.line())
+    }
+
     /// The line that fits beside the bar on a terminal of 80 columns.
     fn short_line(&self) -> String {
         let percent = |price: Price| 100.0 * price.spent_seconds / price.seconds;
@@ -94,7 +101,7 @@ impl SuiteProgress {
             // A suite can do without its progress lines, and a closed pipe must not end it.
             let _ = std::thread::Builder::new().spawn(move || {
                 while ended.recv_timeout(LOG_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    let line = format!("deadheat: {}\n", lock(&state).line());
+                    let line = lock(&state).log_line();
                     let _ = std::io::stderr().write_all(line.as_bytes());
                 }
             });
@@ -170,5 +177,7 @@ mod tests {
             lock(&progress.state).short_line(),
             "2 of 3 tests done, 24 % of the price, 1 finding"
         );
+        progress.start("slow");
+        assert!(lock(&progress.state).log_line().ends_with("1 finding; running slow\n"));
     }
 }

@@ -36,6 +36,9 @@ pub struct Entry {
     pub clean: Option<Clean>,
     /// The share of a search that has used it or finished, and has no such result. The same share shows its findings again.
     pub share: Option<Cost>,
+    /// The number of tests that shared the price.
+    #[serde(default)]
+    pub selected: usize,
     /// A hash of the executable. The journal has addresses in it.
     pub build: u64,
     /// How far the search came.

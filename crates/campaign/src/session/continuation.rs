@@ -21,6 +21,8 @@ pub(super) struct Continuation {
     entry: Option<Entry>,
     /// The cache had an entry that no longer holds.
     pub has_changed: bool,
+    /// The number of tests in this run.
+    pub selected: usize,
     /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges that the stored search knew, whether or not it holds.
     pub earlier_functions: HashSet<u64>,
     /// The footprint and the shape of a first run that had its own stage.
@@ -37,6 +39,7 @@ impl Continuation {
             build,
             entry: None,
             has_changed: false,
+            selected: 1,
             earlier_functions: HashSet::new(),
             first_run: (None, None),
         }
@@ -65,10 +68,13 @@ impl Continuation {
         self.first_run = (footprint, schedule);
     }
 
-    /// Drops the stored result unless it is at least what this effort asks for. A test without a price needs a complete one.
+    /// Drops the stored result unless it is at least what this effort asks for. A test without a price needs a complete one,
+    /// and so does one that shares the price with fewer tests than before, since it can get more of the pool.
     pub fn require(&mut self, effort: Effort, has_price: bool) {
+        let is_among_fewer = self.entry.as_ref().is_some_and(|entry| self.selected < entry.selected);
         let suffices = |clean: &Clean| {
-            (effort == clean.effort || effort == Effort::Normal) && (has_price || clean.remaining.is_empty())
+            (effort == clean.effort || effort == Effort::Normal)
+                && (has_price && !is_among_fewer || clean.remaining.is_empty())
         };
         self.entry
             .iter_mut()
@@ -136,6 +142,7 @@ impl Continuation {
                 share: searched.share.filter(|_| clean.is_none()),
                 clean,
                 build: self.build,
+                selected: self.selected,
                 journal,
             },
         )

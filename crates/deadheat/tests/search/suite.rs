@@ -149,6 +149,11 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
     let further = test(&place, &[&UNHURRIED[..], &["--filter", "t3"]].concat());
     assert_eq!(column(&further, "status"), ["clean"]);
     assert_eq!(column(&further, "reused"), ["progress"]);
+
+    // By itself, a test can have the whole pool.
+    let [alone, again] = [(); 2].map(|()| test(&place, &["--filter", "t4"]));
+    assert_eq!(column(&alone, "reused"), ["progress"]);
+    assert_eq!(column(&again, "reused"), ["result"]);
 }
 
 #[test]

@@ -391,6 +391,7 @@ impl<'a> Runner<'a> {
             self.recorder.build(&test.program.file),
         );
         let mut continuation = Continuation::new(options.cache_of(&self.suite.store), name, settings, build);
+        continuation.selected = self.suite.settings.iter().flatten().count();
         if options.reuse {
             continuation.load(&test.program, &self.session.footprints);
             continuation.require(options.effort, has_price);
