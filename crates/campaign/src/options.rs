@@ -118,6 +118,8 @@ pub struct Options {
     pub may_fail: bool,
     /// A run that follows the baseline runs: the schedule of a finding in an earlier build.
     pub first_schedule: Option<deadheat_wire::plan::Plan>,
+    /// The own runs of a verification end after this many scheduling points; 0 if they do not.
+    pub max_directed_steps: u64,
     /// The hunt is of one scenario.
     pub scenario: Option<ScenarioHunt>,
 }

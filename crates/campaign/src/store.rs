@@ -22,7 +22,7 @@ mod verified;
 
 pub use measurements::MeasuredInput;
 pub use notes::{Notes, Subject};
-pub use test_results::{StoredTest, named_tests, supersede_tests};
+pub use test_results::{StoredTest, concurrency_of, named_tests, supersede_tests};
 pub use verified::Verified;
 
 use crate::predict::candidate::{Candidate, Suspicion};
@@ -126,7 +126,7 @@ pub enum StoreError {
     )]
     Migration(PathBuf, rusqlite::Error),
     /// A kept exploration is damaged, or an earlier deadheat kept it.
-    #[error("the exploration that the store holds cannot be read ({0}); --anew begins a new one in its place")]
+    #[error("the exploration that the store holds cannot be read ({0}); --restart begins a new one in its place")]
     Exploration(String),
     /// Another version of deadheat recorded it, or it is damaged.
     #[error(

@@ -15,6 +15,7 @@ use crate::store::{Execution, Store, StoreError, Verified};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Outcome, Program, Stage, StageOptions, replay};
 use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
+use deadheat_planner::Scope;
 use deadheat_report::finding::Access;
 use deadheat_report::names;
 use deadheat_report::verification::{Answer, Verification, needs_failure_search};
@@ -27,6 +28,8 @@ use std::time::Instant;
 /// A failure gets this many times the runs that the old build had, in at most [`MAX_ROUNDS`] hunts.
 const RUN_FACTOR: u64 = 3;
 const MAX_ROUNDS: u64 = 8;
+/// The own runs of a race may be this many times as long as its proof, or as a run that counts as long.
+const STEP_FACTOR: u64 = 4;
 /// The maximum number of a bug's racing pairs that are looked up.
 const MAX_PAIRS: usize = 8;
 
@@ -109,6 +112,13 @@ impl Target {
         }))
     }
 
+    /// The executable that showed it.
+    pub fn file(&self) -> &Path {
+        Path::new(<std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(
+            &self.input.file,
+        ))
+    }
+
     /// Whether the recorded run still shows the finding. With an unchanged executable, the fix may be in a library.
     fn still_repeats(&self, program: &Program, options: &Options) -> bool {
         let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
@@ -134,6 +144,14 @@ impl Target {
             None => pair_shown(execution, &run) || !run.records.unordered.is_empty(),
         };
         shows && (finding.varies || run.records.schedule_hash() == Some(execution.schedule_hash))
+    }
+
+    /// For a race, the scheduling points after which its own runs end: well after those of its proof. After a fix, directed
+    /// runs pause threads in vain, and all of a stress test could take hours.
+    fn bound(&self) -> Option<u64> {
+        let switches = self.execution.iter().flat_map(|execution| &execution.switches);
+        let steps = switches.map(|switch| switch.step).fold(Scope::LONG_STEPS, u64::max);
+        (self.entries[0].accesses.len() == 2).then_some(steps.saturating_mul(STEP_FACTOR))
     }
 
     /// The bug's races, moved to their statements in the new build, as candidates for directed runs.
@@ -287,7 +305,10 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
             Verification::unknown(finding, target.runs)
         }
         (Err(error), own) if error.is_lack_of_time() => {
-            own.unwrap_or_else(|| Verification::unknown(finding, target.runs))
+            // Runs that were bounded need the hunt's detection for the rest of the program.
+            let suffices = |own: &Verification| own.answer != Answer::NotReproduced || target.bound().is_none();
+            own.filter(suffices)
+                .unwrap_or_else(|| Verification::unknown(finding, target.runs))
         }
         (result, _) => result?,
     };
@@ -331,12 +352,28 @@ fn own_runs(target: &Target, program: &Program, options: &Options) -> Result<Opt
         first_schedule: Some(target.execution.as_ref().map_or_else(Baseline::plan, schedule)),
         ..options.clone()
     };
+    if let Some(max_directed_steps) = target.bound() {
+        let bounded = Options {
+            max_directed_steps,
+            ..options.clone()
+        };
+        // Statements that come later than the bound get whole runs.
+        let own = finished_round(target, program, &bounded)?;
+        if !own.notices.contains(&Notice::StatementsNotReached) {
+            return Ok(Some(own));
+        }
+    }
+    finished_round(target, program, &options).map(Some)
+}
+
+/// Makes one hunt. Unless it shows the finding, the answer is unknown if any run was stopped.
+fn finished_round(target: &Target, program: &Program, options: &Options) -> Result<Verification, VerifyError> {
     let is_finished = |own: &Verification| own.stats.stopped.is_none() && own.stats.inconclusive == 0;
-    Ok(Some(match round(target, program, &options) {
+    Ok(match round(target, program, options) {
         Ok(own) if is_finished(&own) || own.answer != Answer::NotReproduced => own,
         Err(error) if !error.is_lack_of_time() => return Err(error),
         _ => Verification::unknown(&target.entries[0], target.runs),
-    }))
+    })
 }
 
 /// Makes one hunt, and compares its findings with the target.

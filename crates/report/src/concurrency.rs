@@ -1,5 +1,10 @@
-//! Concurrency coverage: which lines ran beside another thread, and which locks and atomics were contended.
+//! Concurrency coverage: which lines ran beside another thread, which locks and atomics were contended, and which functions
+//! never ran beside each other.
 
+pub mod functions;
+pub mod summary;
+
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -8,7 +13,8 @@ use std::sync::Arc;
 pub type Files = BTreeMap<String, BTreeMap<u32, Line>>;
 
 /// What the measured runs did at one line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u32, Option<u32>)", into = "(u32, Option<u32>)")]
 pub struct Line {
     /// The runs in which it ran while another thread existed.
     pub concurrent: u32,
@@ -16,13 +22,29 @@ pub struct Line {
     pub contended: Option<u32>,
 }
 
+impl From<(u32, Option<u32>)> for Line {
+    fn from((concurrent, contended): (u32, Option<u32>)) -> Line {
+        Line { concurrent, contended }
+    }
+}
+
+impl From<Line> for (u32, Option<u32>) {
+    fn from(line: Line) -> Self {
+        (line.concurrent, line.contended)
+    }
+}
+
 /// The coverage of some tests or inputs, with one run each.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Concurrency {
     /// The runs that were measured.
     pub measured: u32,
-    /// Those that were stopped, and are missing here.
+    /// The tests or inputs that are missing here, because they were not measured or their run was stopped.
     pub stopped: u32,
+    /// The accesses whose addresses were not kept.
+    pub dropped: u64,
+    /// What is known about the functions.
+    pub functions: functions::Functions,
     /// The lines that they reached.
     pub reached: Files,
     /// All lines of each program, with no runs counted. The tests of one program share theirs.
@@ -41,10 +63,20 @@ fn add(sum: &mut Files, more: &Files) {
 }
 
 impl Concurrency {
+    /// That of one test or input which was not measured.
+    pub fn unmeasured() -> Concurrency {
+        Concurrency {
+            stopped: 1,
+            ..Concurrency::default()
+        }
+    }
+
     /// Adds the coverage of further runs.
     pub fn take_in(&mut self, more: Concurrency) {
         self.measured += more.measured;
         self.stopped += more.stopped;
+        self.dropped += more.dropped;
+        self.functions.take_in(more.functions);
         add(&mut self.reached, &more.reached);
         for program in more.programs {
             if !self.programs.contains(&program) {

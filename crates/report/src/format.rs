@@ -2,7 +2,7 @@
 
 pub use crate::options::{Options, Provenance};
 use crate::document::Report;
-use crate::{html, json, junit, sarif, terminal};
+use crate::{brief, github, html, json, junit, markdown, sarif, terminal};
 use std::io::{self, Write};
 use std::str::FromStr;
 
@@ -20,6 +20,12 @@ pub enum Format {
     Junit,
     /// One self-contained page.
     Html,
+    /// Short JSON, with less than 2 KB for each finding.
+    Brief,
+    /// The annotations of GitHub Actions.
+    Github,
+    /// A summary for a CI job.
+    Markdown,
 }
 
 impl FromStr for Format {
@@ -32,8 +38,11 @@ impl FromStr for Format {
             "sarif" => Ok(Format::Sarif),
             "junit" => Ok(Format::Junit),
             "html" => Ok(Format::Html),
+            "brief" => Ok(Format::Brief),
+            "github" => Ok(Format::Github),
+            "markdown" => Ok(Format::Markdown),
             other => Err(format!(
-                "unknown format `{other}`; formats are human, json, sarif, junit, html"
+                "unknown format `{other}`; formats are human, json, sarif, junit, html, brief, github, markdown"
             )),
         }
     }
@@ -52,6 +61,9 @@ pub fn write(report: &Report, format: Format, options: &Options) -> String {
         Format::Sarif => sarif::text(report, options.trouble.as_ref()),
         Format::Junit => junit::text(report, options),
         Format::Html => html::text(report, options),
+        Format::Brief => brief::text(report, options),
+        Format::Github => github::text(report, options),
+        Format::Markdown => markdown::text(report, options),
     }
 }
 

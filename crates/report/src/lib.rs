@@ -3,9 +3,9 @@
 //! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
 //!
 //! - [`format`]: the formats by name;
-//! - [`junit`]: a renderer that embeds the text of each finding;
+//! - [`junit`], [`markdown`], [`brief`]: renderers that embed parts of the text;
 //! - [`terminal`]: a renderer;
-//! - [`html`]: a renderer;
+//! - [`html`], [`github`]: renderers;
 //! - [`sarif`], [`json`]: renderers;
 //! - [`verification`], [`flaky`], [`table`], [`selection`], [`debugger`]: the reports of other commands;
 //! - [`options`], [`exit`], [`baseline`], [`confidence`]: what is shown and what counts;
@@ -30,6 +30,7 @@ mod accepted;
 mod aliases;
 mod as_text;
 pub mod baseline;
+mod brief;
 pub mod call;
 pub mod cause;
 pub mod completeness;
@@ -47,12 +48,14 @@ pub mod flaky;
 pub mod format;
 pub mod frame;
 pub mod freed_block;
+mod github;
 mod hint;
 pub mod html;
 pub mod interval;
 mod json;
 pub mod junit;
 pub mod location;
+mod markdown;
 mod marks;
 mod merge;
 pub mod names;

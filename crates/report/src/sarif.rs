@@ -3,7 +3,7 @@
 //! A result is one finding: the entries with one cause. GitHub rejects a file in which a result has no location, so a
 //! finding without a source line is placed in the program's file.
 
-mod repository;
+pub(crate) mod repository;
 mod rules;
 
 use crate::cause::Group;

@@ -2,6 +2,7 @@
 
 use crate::accepted::Accepted;
 use crate::completeness::{InputCoverage, Remaining, Search};
+use crate::concurrency::summary;
 use crate::frame::Frame;
 use crate::run_record::{Complete, RunRecord};
 use crate::stop::Stop;
@@ -105,7 +106,9 @@ pub struct Stats {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled: Vec<crate::unproven::DisabledSearch>,
     /// Concurrency coverage, if it was measured.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(serialize_with = "summary::serialize", deserialize_with = "summary::deserialize")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<summary::Summary>"))]
     pub concurrency: Option<crate::concurrency::Concurrency>,
     /// The [`crate::cause::command`] of each hunt, and whether that hunt was complete.
     #[serde(skip)]

@@ -146,22 +146,22 @@ pub fn place(event: &Event) -> Option<String> {
     Some(format!("({} at {})", words::short(&at.function), crate::reading::place(at)))
 }
 
-/// The story with at most [`MAX_ROWS`] rows of events: those nearest to the decisive ones, or to the end.
-fn shortened(story: &Story, marked: &[u32]) -> Story {
+/// The story with at most `most` rows of events: those nearest to the decisive ones, or to the end.
+pub fn shortened(story: &Story, marked: &[u32], most: usize) -> Story {
     let numbers = |row: &Row| match row {
         Row::Event(event, last) => Some(event.number..=*last),
         _ => None,
     };
     let shown: Vec<_> = rows(story).iter().filter_map(numbers).collect();
     let mut short = story.clone();
-    if shown.len() > MAX_ROWS {
+    if shown.len() > most {
         let decisive = story.swap.iter().flat_map(|swap| [swap.first, swap.second]);
         let decisive = decisive.chain(marked.iter().copied());
         let decisive = decisive.filter_map(|number| shown.iter().position(|row| row.contains(&number)));
         let centres: Vec<usize> = decisive.chain([shown.len() - 1]).collect();
         let mut indices: Vec<usize> = (0..shown.len()).collect();
         indices.sort_by_key(|index| centres.iter().map(|centre| centre.abs_diff(*index)).min());
-        let is_kept = |event: &Event| indices[..MAX_ROWS].iter().any(|index| shown[*index].contains(&event.number));
+        let is_kept = |event: &Event| indices[..most].iter().any(|index| shown[*index].contains(&event.number));
         short.events.retain(is_kept);
     }
     short
@@ -170,7 +170,7 @@ fn shortened(story: &Story, marked: &[u32]) -> Story {
 /// The story as lines of text. Without `verbose`, a long one is shortened, but keeps the events with the
 /// `marked` numbers.
 pub fn text(story: &Story, marked: &[u32], verbose: bool) -> String {
-    let story = &if verbose { story.clone() } else { shortened(story, marked) };
+    let story = &if verbose { story.clone() } else { shortened(story, marked, MAX_ROWS) };
     let mut out = format!("  {}\n", heading(story));
     let threads = threads(story);
     for row in rows(story) {

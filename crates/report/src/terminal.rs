@@ -50,6 +50,18 @@ pub fn text(report: &Report, options: &Options) -> String {
     out
 }
 
+/// The last line of the report, with the verdict.
+pub(crate) fn verdict(report: &Report, options: &Options) -> Option<String> {
+    summary::last_lines(report, options).map(|(_, line)| line)
+}
+
+/// The end of the report: the tests, the totals, the notes and the verdict.
+pub(crate) fn totals(report: &Report, options: &Options) -> String {
+    let mut out = String::new();
+    let _ = summary::write(&mut out, report, &[], options);
+    out
+}
+
 /// One finding in full: its main entry, the trace, how to replay it, and a line for each further entry.
 pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> String {
     let mut entries: Vec<Finding> = group.entries.iter().map(|entry| reading::sanitised(entry)).collect();

@@ -180,7 +180,7 @@ impl Verification {
         let _ = match self.answer {
             Answer::Unchanged => writeln!(
                 text,
-                "{id}: still there: its recorded run repeats. Was the program rebuilt? (Rust tests: cargo deadheat test --no-run)"
+                "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
             ),
             Answer::StillThere => writeln!(text, "{id}: still there"),
             Answer::FailsAlways => writeln!(text, "{id}: still there: the program now fails in every baseline run"),

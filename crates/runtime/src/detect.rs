@@ -34,6 +34,7 @@ pub mod repeated_loads;
 pub mod repeated_writes;
 pub mod set_lines;
 pub mod shadow;
+pub mod sharing;
 pub mod single_run;
 pub mod spin;
 pub mod statements;

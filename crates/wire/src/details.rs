@@ -1,6 +1,7 @@
-//! What a run records only for its report: details of trace steps, suspended tasks, and contention.
+//! What a run records only for its report: details of trace steps, suspended tasks, and concurrency coverage.
 
 use crate::record::{Held, Memory, Stack};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
@@ -40,4 +41,39 @@ pub struct SynchronisingCall {
     pub is_concurrent: bool,
     /// Whether another thread that existed at the time used one of their objects too.
     pub is_contended: bool,
+}
+
+/// The sampled uses of memory and locks in one process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sharing {
+    /// One for each stack.
+    pub uses: Vec<SampledUse>,
+    /// One for each address, without repetitions.
+    pub states: Vec<SharedState>,
+    /// The samples whose addresses found no room.
+    pub dropped: u64,
+}
+
+/// The accesses or locking operations that were made from one stack.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SampledUse {
+    /// The stack.
+    pub stack: Stack,
+    /// Whether the first address of the stack is a site's own.
+    pub at_site: bool,
+    /// Whether they write or lock.
+    pub writes: bool,
+    /// Whether they lock or are atomic.
+    pub synchronises: bool,
+    /// Each thread that made one, with a bit for each thread beside it. Numbers are taken modulo 64.
+    pub threads: Vec<(u8, u64)>,
+}
+
+/// What has used one variable or lock.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SharedState {
+    /// Positions in [`Sharing::uses`].
+    pub uses: BTreeSet<u32>,
+    /// Whether more than one thread has used it.
+    pub has_two_threads: bool,
 }

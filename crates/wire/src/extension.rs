@@ -102,7 +102,7 @@ pub struct Second {
     pub varies_wake_ups: bool,
     /// It is a run of the exhaustive search. Its weak choices must be `Choices::Scripted`.
     pub script: Option<Script>,
-    /// The run records which locks and atomics are contended.
+    /// The run records which locks and atomics are contended, and which statements share state. It needs `Mode::Schedule`.
     pub records_contention: bool,
 }
 

@@ -138,6 +138,8 @@ pub enum Record {
     RareWork(deadheat_model::work::RareWork),
     /// The process has made a call that could notice this. It is written once.
     MayNotice(crate::residue::Residue),
+    /// Which statements share memory or locks. It comes with [`Record::Contention`].
+    Sharing(crate::details::Sharing),
 }
 
 /// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.

@@ -60,6 +60,7 @@ impl Patches {
     pub fn of(plan: &Plan) -> Patches {
         let (synchronises, proves) = match &plan.mode {
             Mode::Functions => return Patches::None,
+            Mode::Schedule if plan.extension.second.records_contention => return Patches::None,
             Mode::Schedule => (true, false),
             Mode::Confirm(targets) => (targets.atomics, targets.unordered),
             _ if plan.functions.is_none() => return Patches::DetectingBodies,

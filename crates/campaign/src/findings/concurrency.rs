@@ -4,52 +4,198 @@ use crate::findings::describe::Names;
 use crate::program::context::Context;
 use crate::program::site_index::SiteIndex;
 use crate::program::user_lines;
-use deadheat_confirm::Records;
-use deadheat_model::SiteId;
-use deadheat_report::call::{Call, Effect};
+use deadheat_confirm::Stage;
+use deadheat_report::call::{Call, Effect, is_statement};
+use deadheat_report::concurrency::functions::{Function, Functions, Group};
 use deadheat_report::concurrency::{Concurrency, Files};
+use deadheat_report::finding::Frame;
+use deadheat_report::words;
+use deadheat_wire::details::{SampledUse, Sharing};
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
-/// The plan of a run that measures it.
-pub fn plan(usual: &Plan) -> Plan {
-    let mut plan = Plan::new(Mode::Functions, Policy::Fifo);
-    plan.hang_yields = usual.hang_yields;
+/// A function with one of these words at the end of its name makes or ends an object, which no other thread may use then.
+const LIFETIME_WORDS: [&str; 12] = [
+    "new", "init", "create", "default", "build", "builder", "destroy", "free", "drop", "fini", "deinit", "cleanup",
+];
+
+/// Measures one run of a stage's program. `sites` are read anew if the run has other modules.
+pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harness_thread: bool) -> Concurrency {
+    let mut plan = Plan::new(Mode::Schedule, Policy::Fifo).with_ending(ending);
     plan.extension.second.records_contention = true;
-    plan
-}
-
-/// What a run of [`plan`] has covered.
-pub fn of(records: &Records, sites: &SiteIndex) -> Concurrency {
-    let mut reached = Files::new();
-    let of_modules = records.reached.iter().flat_map(|of| {
-        let site = |(_, index, _): &(u32, u32, u64)| SiteId {
-            module: of.module,
-            index: *index,
-        };
-        of.sites.iter().map(site)
-    });
-    for frame in of_modules.filter_map(|site| user_lines::statement(&sites.site(site)?)) {
-        user_lines::entry(&mut reached, &frame).concurrent = 1;
-    }
-    let mut names = Names::new(sites);
+    let records = stage.executor().repeat(&plan).map(|run| run.records);
+    let Some(records) = records.ok().filter(|records| !records.sharing.is_empty()) else {
+        return Concurrency::unmeasured();
+    };
+    let sites = match sites.is_of(&records.modules) {
+        true => sites.clone(),
+        false => SiteIndex::read(&records.modules).into(),
+    };
+    let mut coverage = Concurrency {
+        measured: 1,
+        programs: vec![sites.user_lines()],
+        ..Concurrency::default()
+    };
+    let mut names = Names::new(&sites);
     for calls in &records.contention {
-        let context = Context::of(records, calls.process);
+        let context = Context::of(&records, calls.process);
         let mut described = names.of(&context);
         for call in &calls.record {
             // The locks and atomics inside other calls, such as `thread::spawn`, are not the user's to test.
             let is_users = |call: &Call| call.callee.is_none() || call.effect == Some(Effect::Locks);
             if let Some(own) = Call::of(&described.stack(&call.stack, call.is_atomic), true).filter(is_users) {
-                let line = user_lines::entry(&mut reached, &own.at);
-                line.concurrent |= u32::from(call.is_concurrent);
+                let line = user_lines::entry(&mut coverage.reached, &own.at);
                 line.contended = line.contended.max(Some(call.is_contended.into()));
             }
         }
     }
-    let is_finished = !records.contention.is_empty();
-    Concurrency {
-        measured: is_finished.into(),
-        stopped: (!is_finished).into(),
-        reached,
-        programs: vec![sites.user_lines()],
+    for sharing in &records.sharing {
+        let context = Context::of(&records, sharing.process);
+        let mut described = names.of(&context);
+        let mut known: HashMap<(u64, bool), Vec<Frame>> = HashMap::new();
+        let mut user_frames = |one: &SampledUse| {
+            let mut stack = Vec::new();
+            for (depth, address) in one.stack.iter().enumerate() {
+                let at_site = one.at_site && depth == 0;
+                let frames = known.entry((*address, at_site)).or_insert_with(|| {
+                    let frames = described.stack(&[*address], at_site);
+                    frames.into_iter().filter(is_statement).collect()
+                });
+                stack.extend_from_slice(frames);
+            }
+            stack
+        };
+        let stacks: Vec<Vec<Frame>> = sharing.record.uses.iter().map(&mut user_frames).collect();
+        // The main thread of such a harness only waits for the test.
+        let counted = !u64::from(has_harness_thread);
+        add_lines(&mut coverage.reached, &sharing.record, &stacks, counted);
+        coverage.functions.take_in(functions(&sharing.record, &stacks));
+        coverage.dropped += sharing.record.dropped;
     }
+    coverage
+}
+
+/// Marks the lines that ran beside one of the `counted` threads. The caller of a lock wrapper counts too.
+fn add_lines(files: &mut Files, sharing: &Sharing, stacks: &[Vec<Frame>], counted: u64) {
+    for (one, stack) in sharing.uses.iter().zip(stacks) {
+        if one.threads.iter().any(|(_, others)| others & counted != 0) {
+            let caller = Call::of(stack, true).map(|call| call.at);
+            for frame in stack.first().into_iter().chain(&caller) {
+                user_lines::entry(files, frame).concurrent = 1;
+            }
+        }
+    }
+}
+
+/// The functions of one process. `stacks` has the user's frames of each use.
+fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
+    let mut result = Functions::default();
+    let mut numbers: HashMap<(String, String), u32> = HashMap::new();
+    let mut number_of = |frame: &Frame| {
+        let (file, function) = (user_lines::path(frame), words::short(&frame.function));
+        let next = result.all.len() as u32;
+        let (number, line) = (
+            *numbers.entry((file.clone(), function.clone())).or_insert(next),
+            frame.line,
+        );
+        match result.all.get_mut(number as usize) {
+            Some(known) => known.line = known.line.min(line),
+            None => result.all.push(Function { file, line, function }),
+        }
+        number
+    };
+    let mut roles: HashMap<&str, bool> = HashMap::new();
+    // The function of each use, and its caller.
+    let mut users: Vec<Option<(u32, Option<u32>)>> = Vec::new();
+    for stack in stacks {
+        let own = Call::of(stack, true).and_then(|call| stack.iter().position(|frame| *frame == call.at));
+        let frames = &stack[own.unwrap_or(stack.len())..];
+        let product = &frames[..frames.iter().position(is_test).unwrap_or(frames.len())];
+        // A caller further out may be the constructor of another object, which uses this one.
+        let mut near = product.iter().take(2);
+        let is_lifetime = near.any(|frame| *roles.entry(&frame.function).or_insert_with(|| makes_or_ends(frame)));
+        let own = product.first().filter(|_| !is_lifetime).map(&mut number_of);
+        users.push(own.map(|own| (own, product.get(1).map(&mut number_of))));
+    }
+    let described = || {
+        sharing
+            .uses
+            .iter()
+            .zip(&users)
+            .filter_map(|(one, user)| Some((one, (*user)?)))
+    };
+    let synchronising: Group = described()
+        .filter(|(one, _)| one.synchronises)
+        .map(|(_, (own, _))| own)
+        .collect();
+    for state in &sharing.states {
+        let (mut writers, mut all, mut is_shared) = (Group::new(), Group::new(), state.has_two_threads);
+        for number in state.uses.iter().map(|number| *number as usize) {
+            if let (Some(one), Some(Some((own, caller)))) = (sharing.uses.get(number), users.get(number)) {
+                all.insert(*own);
+                writers.extend(one.writes.then_some(*own));
+                // Memory that only one thread has used is meant to be shared if code with locks or atomics uses it.
+                is_shared |=
+                    synchronising.contains(own) || caller.is_some_and(|caller| synchronising.contains(&caller));
+            }
+        }
+        result
+            .states
+            .extend((is_shared && !writers.is_empty()).then_some((writers, all)));
+    }
+    let mut beside: BTreeMap<(u8, u8), Group> = BTreeMap::new();
+    for (one, (own, _)) in described() {
+        for (thread, others) in &one.threads {
+            for other in (0..64).filter(|other| others & 1 << other != 0) {
+                beside.entry((*thread, other)).or_default().insert(own);
+            }
+        }
+    }
+    for ((thread, other), group) in beside.iter().filter(|((thread, other), _)| thread < other) {
+        let theirs = beside.get(&(*other, *thread));
+        result
+            .beside
+            .extend(theirs.map(|theirs| (group.clone(), theirs.clone())));
+    }
+    result
+}
+
+/// Whether a frame belongs to a test, by the names of its function, its file and the file's directory.
+fn is_test(frame: &Frame) -> bool {
+    let names_test = |name: &str| {
+        let mut words = name.split(|c: char| !c.is_ascii_alphabetic());
+        words.any(|word| {
+            ["test", "tests", "unittest", "gtest", "doctest"].contains(&word)
+                || word.starts_with("Test")
+                || word.ends_with("Test")
+                || word.ends_with("Tests")
+        })
+    };
+    let path = frame.path();
+    let directory = path.parent().and_then(|parent| parent.file_name()?.to_str());
+    let function = &frame.function;
+    function == "main"
+        || function.ends_with("::main")
+        || function.starts_with("test_")
+        || function.contains("tests::")
+        || function.contains("::test::")
+        || names_test(frame.file_name())
+        || directory.is_some_and(|directory| ["test", "tests", "unittest"].contains(&directory))
+}
+
+/// Whether a function is a constructor or a destructor, by its name.
+fn makes_or_ends(frame: &Frame) -> bool {
+    let name = words::short(&frame.function);
+    let mut parts = name
+        .rsplit("::")
+        .map(|part| part.split(['<', '(']).next().unwrap_or_default());
+    let (own, class) = (parts.next().unwrap_or_default(), parts.next());
+    let word = own.rsplit('_').next().unwrap_or_default();
+    let word = &word[word.rfind(char::is_uppercase).unwrap_or(0)..];
+    Some(own) == class
+        || own.starts_with('~')
+        || own.starts_with("with_")
+        || LIFETIME_WORDS.contains(&&*word.to_lowercase())
 }

@@ -18,7 +18,7 @@ pub struct Asked {
     pub budget: Option<Duration>,
     /// `--runs` is given, so the budget does not apply.
     pub has_runs: bool,
-    /// `--tries` or `--walks` is given.
+    /// `--tries` or `--random-schedules` is given.
     pub has_tries: bool,
     /// `--require-exhaustive` applies.
     pub requires_exhaustive: bool,

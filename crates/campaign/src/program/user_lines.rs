@@ -7,7 +7,7 @@ use deadheat_wire::sites::Site;
 use std::path::{Component, PathBuf};
 
 /// The user's innermost statement that a site belongs to.
-pub fn statement(site: &Site) -> Option<Frame> {
+fn statement(site: &Site) -> Option<Frame> {
     let locations = std::iter::successors(site.location.as_ref(), |location| location.inlined_at.as_deref());
     let mut frames = locations.map(|location| Frame {
         file: location.file.clone(),
@@ -19,16 +19,20 @@ pub fn statement(site: &Site) -> Option<Frame> {
     frames.find(is_statement)
 }
 
-/// The entry of a frame's line.
-pub fn entry<'a>(files: &'a mut Files, frame: &Frame) -> &'a mut Line {
+/// The path of a frame's file, without `..`.
+pub fn path(frame: &Frame) -> String {
     let mut path = PathBuf::new();
     for component in frame.path().components() {
         if component != Component::ParentDir || !path.pop() {
             path.push(component);
         }
     }
-    let lines = files.entry(path.to_string_lossy().into_owned()).or_default();
-    lines.entry(frame.line).or_default()
+    path.to_string_lossy().into_owned()
+}
+
+/// The entry of a frame's line.
+pub fn entry<'a>(files: &'a mut Files, frame: &Frame) -> &'a mut Line {
+    files.entry(path(frame)).or_default().entry(frame.line).or_default()
 }
 
 /// The lines of these sites, with no runs counted. Only one that makes an atomic operation itself is known to synchronise.

@@ -122,7 +122,8 @@ impl Session<'_> {
         // A test may have several hunts, and the suite holds the store's lock.
         let last_label = recorder.store().last_label().unwrap_or(0);
         self.totals.new_labels.extend(labels_before + 1..=last_label);
-        let results = examinations.iter().map(|test| recorder.stored(test)).collect();
+        let results = Vec::from_iter(examinations.iter().map(|test| recorder.stored(test)));
+        let concurrency = crate::store::concurrency_of(&results).filter(|_| self.options.measures_concurrency);
         let was_cut = self.budget.is_interrupted() || self.collector.has_enough();
         let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);
         let all = suite.tests.iter().zip(&suite.settings);
@@ -132,7 +133,7 @@ impl Session<'_> {
             .map(|((test, settings), result)| self.take_test(result, test, settings))
             .collect();
         self.totals.stats.conclude_tests(&tests);
-        self.totals.stats.price = price;
+        (self.totals.stats.price, self.totals.stats.concurrency) = (price, concurrency);
         self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
         self.totals.stats.stopped = stopped.or(trouble.clone().map(Stop::Trouble));

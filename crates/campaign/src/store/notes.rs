@@ -36,6 +36,9 @@ pub struct Notes {
     pub of_test: Vec<Notice>,
     /// The figures of its last line: its coverage, and what was left.
     pub stats: Stats,
+    /// The concurrency coverage of a hunt outside a suite, if it was measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concurrency: Option<deadheat_report::concurrency::Concurrency>,
 }
 
 impl Notes {
@@ -45,6 +48,7 @@ impl Notes {
         Notes {
             notices: report.notices.clone(),
             of_test: Vec::new(),
+            concurrency: stats.concurrency.clone(),
             stats: Stats {
                 schedules: stats.schedules,
                 candidates: stats.candidates,

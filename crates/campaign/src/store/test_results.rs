@@ -7,6 +7,7 @@ use super::notes::{Notes, Subject};
 use super::{Store, StoreError};
 use crate::atomic_file;
 use deadheat_report::Remaining;
+use deadheat_report::concurrency::Concurrency;
 use deadheat_report::notice::StoreNotice;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use rusqlite::{Connection, params};
@@ -39,6 +40,20 @@ pub struct StoredTest {
     /// The test was selected after `result` was stored, and has not ended since.
     #[serde(default)]
     pub unfinished: bool,
+    /// Its concurrency coverage, if that was measured. Only one test of an executable has the lines that were not reached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concurrency: Option<Concurrency>,
+}
+
+/// The concurrency coverage of these tests together; none if no test was measured.
+pub fn concurrency_of(tests: &[StoredTest]) -> Option<Concurrency> {
+    tests.iter().find(|test| test.concurrency.is_some())?;
+    let mut sum = Concurrency::default();
+    for test in tests.iter().filter(|test| test.result.status != TestStatus::Skipped) {
+        let own = test.concurrency.clone().filter(|_| !test.result.earlier_build);
+        sum.take_in(own.unwrap_or_else(Concurrency::unmeasured));
+    }
+    Some(sum)
 }
 
 impl StoredTest {

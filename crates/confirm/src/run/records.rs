@@ -117,6 +117,8 @@ pub struct Records {
     pub suspended: Vec<Of<SuspendedTask>>,
     /// What the labels in its stacks stand for.
     pub labels: HashMap<u64, deadheat_wire::python::Label>,
+    /// See [`Record::Sharing`].
+    pub sharing: Vec<Of<deadheat_wire::details::Sharing>>,
     /// See [`Record::Contention`].
     pub contention: Vec<Of<Vec<SynchronisingCall>>>,
     /// The hand-made locks that its sleeping threads may wait for.
@@ -370,6 +372,7 @@ impl Records {
             Record::StepDetails(details) => own.details.add(details),
             Record::Label(key, label) => _ = self.labels.insert(key, label),
             Record::TaskBlock(block) => own.details.tasks.push(block),
+            Record::Sharing(record) => self.sharing.push(Of { process, record }),
             Record::Contention(record) => self.contention.push(Of { process, record }),
             Record::Suspended(stacks) => {
                 let tasks = stacks.into_iter().map(|stack| SuspendedTask { stack, memory: Memory::Static });

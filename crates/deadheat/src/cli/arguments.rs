@@ -2,6 +2,8 @@
 
 pub mod groups;
 pub mod help;
+pub mod overview;
+pub mod short_help;
 
 use groups::{Completeness, Many, Measuring, Oracles, Output, Runs, Searching, Serving};
 

@@ -31,11 +31,11 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
   hunt    Hunt in the program that cargo run would start
   build   Build with instrumentation
   run     Build with instrumentation, and run natively
-  select  Choose a small set of tests that covers all pairs of concurrent functions
+  select  Choose few tests that cover all pairs of concurrent functions
   report  Print the findings of earlier hunts in this workspace
   replay  Repeat the run of a finding
   bundle  Pack a finding for a replay on another machine
-  verify  Check whether a finding is fixed; rebuild first (build, or test --no-run)
+  verify  Check whether a finding is fixed; rebuild first unless it is in a test
 
 Examples:
 
@@ -80,7 +80,12 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
         cargo_shim::SUBCOMMAND => cargo_shim::run(rest),
         cargo_targets::RUNNER => return cargo_targets::record(rest),
-        "--help" | "-h" | "help" => {
+        "-h" => {
+            let (commands, _) = HELP.split_once("\n\nExamples:").unwrap_or_default();
+            anstream::println!("{commands}\n\n--help has examples.");
+            return ExitCode::SUCCESS;
+        }
+        "--help" | "help" => {
             anstream::println!("{HELP}");
             return ExitCode::SUCCESS;
         }
@@ -147,7 +152,7 @@ fn test(arguments: &[OsString]) -> ExitCode {
     split
         .hunt
         .extend(before_dashes(arguments).iter().find(asks_for_help).cloned());
-    let matches = CargoTest::command().get_matches_from([OsString::from("test")].into_iter().chain(split.hunt));
+    let matches = super::arguments::short_help::matches(CargoTest::command(), [vec!["test".into()], split.hunt].concat());
     let parsed = CargoTest::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match (combinations::check("test", &matches), std::env::current_dir()) {
         (Ok(notices), Ok(here)) => test::run(&[Place::Cargo(here, split.cargo)], parsed.options, notices),
@@ -248,10 +253,11 @@ impl Split {
             let name = text.split('=').next().unwrap_or_default();
             let name = if name == "-o" { "--output" } else { name };
             let long = name.strip_prefix("--").filter(|_| !CARGOS.contains(&name));
-            let Some(option) = command
-                .get_arguments()
-                .find(|option| long.is_some() && option.get_long() == long)
-            else {
+            let is_named = |option: &&clap::Arg| {
+                let mut names = option.get_all_aliases().into_iter().flatten().chain(option.get_long());
+                names.any(|name| Some(name) == long)
+            };
+            let Some(option) = command.get_arguments().find(is_named) else {
                 split.cargo.push(word.clone());
                 continue;
             };
@@ -304,6 +310,7 @@ mod tests {
         let split = Split::of::<Hunt>(&words("--budget 5s --bin x --seed=3 --suspected -- --seed 9"));
         assert_eq!(split.hunt, words("--budget 5s --seed=3 --suspected"));
         assert_eq!(split.cargo, words("--bin x -- --seed 9"));
+        assert_eq!(Split::of::<Hunt>(&words("--walks 3 --lib")).hunt, words("--walks 3"));
     }
 
     #[test]

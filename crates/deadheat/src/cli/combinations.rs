@@ -5,7 +5,7 @@
 
 use super::arguments::groups::Searching;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Command};
+use clap::{Arg, ArgMatches, Args, Command};
 use deadheat_campaign::report::Notice;
 
 /// Options that a command accepts and does not use, by their ids.
@@ -27,7 +27,7 @@ const UNUSED: [(&str, &[&str]); 5] = [
     ),
     ("explore", &["tries", "walks", "switch", "effort", "cache", "no_reuse"]),
     ("launch", &["concurrency_lcov"]),
-    ("table", &["concurrency_lcov"]),
+    ("table", &["concurrency_lcov", "concurrency_coverage"]),
     ("confirm", &["walks", "memory_model", "cache", "no_reuse"]),
 ];
 
@@ -37,7 +37,12 @@ pub fn is_given(matches: &ArgMatches, id: &str) -> bool {
 }
 
 fn option(id: &str) -> String {
-    format!("--{}", id.replace('_', "-"))
+    let hunt = super::arguments::Hunt::augment_args(Command::new("hunt"));
+    let long = hunt
+        .get_arguments()
+        .find(|option| option.get_id() == id)
+        .and_then(Arg::get_long);
+    format!("--{}", long.unwrap_or(id))
 }
 
 /// Checks the options of a command. Returns the notices for its report, or the message that refuses it.

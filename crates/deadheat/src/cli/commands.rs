@@ -21,21 +21,21 @@ pub enum Command {
     #[command(after_help = help::HUNT)]
     #[command(override_usage = "deadheat hunt [OPTIONS] -- PROGRAM [ARGS]...")]
     Hunt(Hunt),
-    /// Hunt in every test of a suite: CMake, Meson, cargo, a test executable, or any test command
+    /// Find, prove and report the concurrency bugs in a project's tests
     #[command(after_help = super::test::EXAMPLES)]
     Test(super::test::Test),
-    /// Find out what the failure of a flaky test depends on, and reproduce it
+    /// Find out why a flaky test fails, and reproduce that
     #[command(after_help = super::test::flaky::EXAMPLES)]
     Flaky(super::test::flaky::Flaky),
-    /// Run one test for a harness such as Bazel, Automake or nextest, and hunt in it
+    /// Hunt in one test for a harness: Bazel, Automake or nextest
     #[command(after_help = super::test::launch::EXAMPLES)]
     #[command(override_usage = "deadheat launch [OPTIONS] PROGRAM [ARGS]...")]
     Launch(super::test::launch::Launch),
-    /// Generate inputs by symbolic execution, and list the candidate races of each
+    /// Generate inputs by symbolic execution, and list their races
     #[command(after_help = help::EXPLORE)]
     #[command(override_usage = "deadheat explore [OPTIONS] -- PROGRAM [ARGS]...")]
     Explore(Explore),
-    /// Choose a small set of inputs that covers all pairs of concurrent functions
+    /// Choose few inputs that cover all pairs of concurrent functions
     #[command(after_help = help::SELECT)]
     #[command(override_usage = "deadheat select [OPTIONS] -- PROGRAM [ARGS]...")]
     Select(Select),
@@ -49,10 +49,10 @@ pub enum Command {
     /// Repeat the run of a finding, with the same schedule
     #[command(after_help = help::REPLAY)]
     Replay(Replay),
-    /// Pack a finding with its program and input, for a replay on another machine
+    /// Pack a finding for a replay on another machine
     #[command(after_help = super::bundle::EXAMPLES)]
     Bundle(super::bundle::Bundle),
-    /// Check whether a rebuilt program still has a finding
+    /// Check whether a fix has removed a finding
     #[command(after_help = super::verify::EXAMPLES)]
     Verify(super::verify::Verify),
     /// Print the findings of earlier hunts
@@ -67,7 +67,7 @@ pub enum Command {
         /// The directory of the submitted command
         directory: PathBuf,
     },
-    /// Hunt in each program of a list, and print a table of times and findings
+    /// Hunt in a list of programs, and print a table of the results
     #[command(after_help = help::TABLE)]
     Table(Table),
     /// Analyse a program's bitcode, without running it
@@ -109,14 +109,14 @@ pub enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Build, run, hunt and test with cargo; also called as cargo deadheat
+    /// Build, run, hunt and test with cargo; also `cargo deadheat`
     #[command(disable_help_flag = true)]
     Cargo {
         /// A command of cargo deadheat and its arguments
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Run a build command with deadheat's compilers in place of the usual ones
+    /// Run a build command with deadheat's compilers
     #[command(after_help = help::BUILD)]
     #[command(override_usage = "deadheat build [--bitcode-only] -- COMMAND [ARGS]...")]
     Build {

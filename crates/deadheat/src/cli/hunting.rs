@@ -250,7 +250,7 @@ pub fn reporting(extent: Extent, budget: Option<Duration>, runs: &Runs, output: 
         enough: runs.fail_fast.then_some(output.fail_on.0),
         fails_on: output.fail_on.0.max(Verdict::Real),
         announce: output::may_announce(output.quiet, output.format != Format::Human && output.output.is_none()),
-        measures_concurrency: runs.concurrency_lcov.is_some() || output.format == Format::Html && extent == Extent::Hunt,
+        measures_concurrency: runs.concurrency_coverage || runs.concurrency_lcov.is_some() || output.has(Format::Html) && extent == Extent::Hunt,
         ..options(extent, budget, runs, output.quiet)?
     };
     output::check(output).map_err(Refusal::Usage)?;
@@ -344,6 +344,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         first_scenario: None,
         may_fail: false,
         first_schedule: None,
+        max_directed_steps: 0,
         scenario: None,
     })
 }

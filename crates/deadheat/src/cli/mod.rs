@@ -19,6 +19,7 @@ mod merge;
 mod new_test;
 mod reproduce;
 mod output;
+mod project;
 mod provenance;
 mod python;
 mod refusal;
@@ -36,6 +37,7 @@ mod verify;
 
 use refusal::{failed, misused};
 use crate::driver;
+use arguments::{overview, short_help};
 use commands::{Command, Deadheat};
 use clap::{CommandFactory, FromArgMatches};
 use std::ffi::OsString;
@@ -48,7 +50,7 @@ pub fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|a| a == "build") && !arguments.get(2).is_some_and(|a| a == "--help" || a == "-h") {
         return driver::build(&arguments[2..]);
     }
-    let matches = Deadheat::command().get_matches_from(arguments);
+    let matches = short_help::matches(overview::with_groups(Deadheat::command()), arguments);
     let checked = matches
         .subcommand()
         .map(|(name, options)| combinations::check(name, options));

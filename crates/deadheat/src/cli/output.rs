@@ -11,14 +11,14 @@ use deadheat_campaign::report::{Notice, Report, Trouble, Verdict, exit, html};
 use deadheat_campaign::report::reading::printable_lines;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
 /// Refuses a file that could not be written later, before any work is done.
 pub fn check(output: &Output) -> Result<(), String> {
-    let directory = output.output.as_deref().and_then(Path::parent);
-    match directory.filter(|d| !d.as_os_str().is_empty() && !d.is_dir()) {
+    let mut directories = output.files().filter_map(|file| file.parent());
+    match directories.find(|d| !d.as_os_str().is_empty() && !d.is_dir()) {
         Some(missing) => Err(format!(
             "there is no directory {} for the report; make it, or name another file: --output FILE",
             missing.display()
@@ -39,7 +39,7 @@ pub fn baseline(file: Option<&Path>) -> Result<Option<Arc<Baseline>>, String> {
 /// Refuses to write a report, which has only the new findings, over its baseline.
 pub fn protect_baseline(output: &Output, baseline: Option<&Path>) -> Result<(), String> {
     let resolved = |path: Option<&Path>| path?.canonicalize().ok();
-    match resolved(baseline).filter(|baseline| Some(baseline) == resolved(output.output.as_deref()).as_ref()) {
+    match resolved(baseline).filter(|baseline| output.files().any(|file| resolved(Some(file)).as_ref() == Some(baseline))) {
         Some(_) => Err(
             "--output would replace the baseline with the new findings only; to renew it, run without --baseline"
                 .into(),
@@ -92,13 +92,36 @@ pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit:
     let write = |format, to: &mut dyn Write| format::write_to(&hunt.report, format, &options, to);
     let written = print(&mut anstream::stderr(), &|to| write(Format::Human, to))
         .and(output.output.as_ref().map_or(Ok(()), |_| deliver(&|to| write(output.format, to), output)))
-        .and(junit.map_or(Ok(()), |file| write_file(file, &format::write(&hunt.report, Format::Junit, &options))));
+        .and(junit.map_or(Ok(()), |file| write_file(file, &format::write(&hunt.report, Format::Junit, &options))))
+        .and(further(&hunt.report, output, &options));
     status_of(hunt, output, completeness, written)
 }
 
 fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &format::Options) -> ExitCode {
-    let written = deliver(&|to| format::write_to(&hunt.report, output.format, options, to), output);
-    status_of(hunt, output, completeness, written)
+    // A suite's text report has its trouble among the totals.
+    let with_trouble = format::Options {
+        trouble: hunt.trouble.clone(),
+        ..options.clone()
+    };
+    let own = if matches!(output.format, Format::Brief | Format::Github) { &with_trouble } else { options };
+    let written = deliver(&|to| format::write_to(&hunt.report, output.format, own, to), output);
+    status_of(hunt, output, completeness, written.and(further(&hunt.report, output, &with_trouble)))
+}
+
+/// Writes the files of `--also`. One that fails does not keep the others from being written.
+fn further(report: &Report, output: &Output, options: &format::Options) -> Result<(), String> {
+    let options = format::Options {
+        tests_printed: false,
+        ..options.clone()
+    };
+    let write = |(format, file): &(Format, PathBuf)| {
+        let text = format::write(report, *format, &options);
+        match format {
+            Format::Human => write_file(file, &anstream::adapter::strip_str(&text).to_string()),
+            _ => write_file(file, &text),
+        }
+    };
+    Vec::from_iter(output.also.iter().map(write)).into_iter().collect()
 }
 
 fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: Result<(), String>) -> ExitCode {
@@ -124,7 +147,7 @@ fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: 
 /// Writes the report of a scan and gives the exit status.
 pub fn scanned(report: &Report, output: &Output) -> ExitCode {
     let options = options(output, None, Some(report));
-    match deliver(&|to| format::write_to(report, output.format, &options, to), output) {
+    match deliver(&|to| format::write_to(report, output.format, &options, to), output).and(further(report, output, &options)) {
         Ok(()) => ExitCode::from(status(report, output)),
         written => failed(written),
     }
@@ -145,7 +168,8 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
         _ => reports.iter().map(one).collect::<Vec<_>>().join("\n"),
     };
     let statuses = reports.iter().map(|(_, r)| status(r, output));
-    match deliver(&|to| to.write_all(text.as_bytes()), output) {
+    let also = reports.first().map_or(Ok(()), |(_, report)| further(report, output, &options));
+    match deliver(&|to| to.write_all(text.as_bytes()), output).and(also) {
         Ok(()) => ExitCode::from(statuses.max().unwrap_or(exit::NOTHING)),
         written => failed(written),
     }
@@ -171,7 +195,7 @@ fn failed(written: Result<(), String>) -> ExitCode {
 
 fn options(output: &Output, store: Option<&Path>, report: Option<&Report>) -> format::Options {
     format::Options {
-        provenance: (output.format == Format::Html).then(|| super::provenance::of(report)),
+        provenance: output.has(Format::Html).then(|| super::provenance::of(report)),
         // Whatever decides the exit status is listed.
         suspected: output.suspected || output.fail_on.0 == Verdict::Suspected || output.fail_on.1,
         verbose: output.verbose,

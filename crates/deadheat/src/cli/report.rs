@@ -27,6 +27,9 @@ pub fn report(mut arguments: Arguments) -> ExitCode {
         arguments.all = arguments.program.is_none();
         (arguments.output.verbose, arguments.output.suspected) = (true, true);
     }
+    // These formats have no place for the programs that they would leave out.
+    let is_whole = matches!(arguments.output.format, Format::Brief | Format::Github | Format::Markdown);
+    arguments.all |= arguments.program.is_none() && (is_whole || !arguments.output.also.is_empty());
     let all = || {
         let report = stored::report(&read(&arguments)?, &arguments.store)?;
         Ok(vec![(report.program.file.clone(), report)])
@@ -209,6 +212,7 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
         stats: Stats {
             runs,
             seconds,
+            concurrency: notes.concurrency,
             ..left.unwrap_or_default()
         },
         notices: [notes.of_test, notes.notices].concat(),

@@ -72,6 +72,7 @@ pub fn select(select: Select) -> ExitCode {
         first_scenario: None,
         may_fail: false,
         first_schedule: None,
+        max_directed_steps: 0,
         scenario: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {

@@ -7,6 +7,7 @@ mod command;
 pub mod flaky;
 pub mod launch;
 mod pytest;
+mod recognised;
 
 use super::arguments::groups::{Completeness, Output, Runs};
 use super::config::{Config, Configured, Scope};
@@ -43,6 +44,8 @@ const DEFAULT_SCENARIO_BUDGET: Duration = Duration::from_secs(60);
 pub const EXAMPLES: &str = "\
 Examples:
 
+  deadheat test                                   build and test this project
+  deadheat test -- -DQUEUE_TESTS=ON               with options for the build
   deadheat test --command 'make check'            builds with deadheat; any harness
   CC=deadheat-cc CXX=deadheat-c++ cmake -B build && cmake --build build
   deadheat test build                             every test of a CMake or Meson build
@@ -50,6 +53,9 @@ Examples:
   deadheat test . -p queue                        a cargo workspace; also: cargo deadheat test
   deadheat test --pytest --threads 2 tests        a Python extension's pytest suite
   deadheat test build --total-budget 10m --format junit -o deadheat.xml
+
+Without a PATH, the current directory may also have the sources of a CMake, Meson or Make
+project. deadheat builds it in .deadheat-build, and `deadheat verify` builds it again.
 
 Each test case is hunted by itself, and a test that starts no thread costs one run. A test
 ends as clean, checked, findings, incomplete, failed by itself, single-threaded or skipped.
@@ -64,7 +70,7 @@ Exit status: 0 no bug found, 1 a bug was proven or a race was observed, 2 wrong 
 /// Arguments of `deadheat test`.
 #[derive(Debug, Args)]
 pub struct Test {
-    /// CMake or Meson build directories, cargo workspaces or test executables; the current directory by default
+    /// CMake or Meson build directories, cargo workspaces or test executables; by default, the project in the current directory
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Run this shell command once with deadheat's compilers, such as 'make check', and hunt in each instrumented program that it starts
@@ -86,7 +92,7 @@ pub struct Test {
     options: TestOptions,
     #[command(flatten)]
     cargo: cargo_targets::Selection,
-    /// Arguments for the test executables, or for cargo's tests
+    /// Arguments for the test executables or cargo's tests; for a project that deadheat builds, those of cmake, meson setup or make
     #[arg(last = true, value_name = "ARGS")]
     arguments: Vec<OsString>,
 }
@@ -186,12 +192,18 @@ impl Place {
             cargo(&absolute)
         } else if has(&absolute, "CMakeLists.txt") || has(&absolute, "meson.build") {
             Err(Refusal::Usage(format!(
-                "{} is a source directory. Configure and build it with CC=deadheat-cc CXX=deadheat-c++, then name the \
-                 build directory",
+                "{} is a source directory. Run `deadheat test` in it without a path, or configure and build it with \
+                 CC=deadheat-cc CXX=deadheat-c++, then name the build directory",
                 path.display()
             )))
         } else if test.paths.is_empty() && absolute.ancestors().any(|above| has(above, "Cargo.toml")) {
             cargo(&absolute)
+        } else if test.paths.is_empty() {
+            Err(Refusal::Usage(
+                "this is not the top directory of a cargo, CMake, Meson or Make project. For any other project, name the \
+                 command that builds and runs its tests: deadheat test --command 'COMMAND'"
+                    .into(),
+            ))
         } else {
             Err(Refusal::Usage(format!(
                 "{} is not a CMake or Meson build directory, a cargo workspace or a test executable. For any other \
@@ -229,10 +241,11 @@ impl Place {
 /// `deadheat test`.
 pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
     test.options.hunts_whole_scripts = test.whole_scripts;
-    match places(&test) {
-        Ok(places) => run(&places, test.options, notices),
-        Err(refusal) => refusal.exit(),
-    }
+    let result = match recognised::project(&test) {
+        Some(project) => test.options.serve_project(&project, notices),
+        None => places(&test).and_then(|places| test.options.serve(&places, notices)),
+    };
+    result.unwrap_or_else(|refusal| refusal.exit())
 }
 
 fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
@@ -324,9 +337,18 @@ impl TestOptions {
     fn serve(&mut self, places: &[Place], notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
         let prepared = self.prepare(&homes)?;
+        self.serve_prepared(places, &prepared, None, notices)
+    }
+
+    fn serve_prepared(
+        &mut self,
+        places: &[Place],
+        prepared: &Prepared,
+        mut default_store: Option<PathBuf>,
+        notices: Vec<Notice>,
+    ) -> Result<ExitCode, Refusal> {
         let options = &prepared.options;
         let mut discovery = Discovery::default();
-        let mut default_store = None;
         for place in places {
             match self.discover(place, &mut discovery, options)? {
                 ControlFlow::Continue(store) => default_store = default_store.or(Some(store)),
@@ -335,7 +357,7 @@ impl TestOptions {
         }
         let store = self.runs.store.clone().or(default_store).unwrap_or_default();
         if places.iter().any(|place| matches!(place, Place::Build(..))) {
-            self.add_scripts(&mut discovery, &store, &prepared)?;
+            self.add_scripts(&mut discovery, &store, prepared)?;
         }
         let mut found = discovery.finish();
         // A test command has had the standard input itself.
@@ -350,7 +372,7 @@ impl TestOptions {
         found.notices.splice(0..0, notices);
         found.notices.extend(prepared.config.unused(&found.tests));
         let names: Vec<_> = places.iter().map(Place::name).collect();
-        let mut suite = self.suite(names.join(" "), store, found, &prepared);
+        let mut suite = self.suite(names.join(" "), store, found, prepared);
         suite.is_narrowed = places.iter().any(Place::is_narrowed);
         let request = Request {
             store: suite.store.clone(),
@@ -395,6 +417,7 @@ impl TestOptions {
         };
         if share.is_none() {
             super::last_store::remember(&suite.store);
+            cargo_targets::remember_build(places, &suite.store);
         }
         let mut hunt = Session::start(options).run_tests(suite, &print)?;
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;

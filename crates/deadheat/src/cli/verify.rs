@@ -1,7 +1,9 @@
 //! `verify`: whether a rebuilt program still has a stored finding.
 
 use super::arguments::groups::{Completeness, Oracles, Runs};
+use super::project::Project;
 use super::refusal::Refusal;
+use super::test::cargo_targets;
 use super::{duration, output, replay};
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::confirm::{Oracle, Program};
@@ -18,10 +20,12 @@ use std::time::Duration;
 pub const EXAMPLES: &str = "\
 Examples:
 
-  make && deadheat verify F3                 after a fix
+  deadheat verify F3                         after `deadheat test` and a fix
+  make && deadheat verify F3                 if you build the program yourself
   deadheat verify --store build/.deadheat F3
   deadheat verify F3 -- ./bank-fixed         if the new build has another path
 
+The tests are built again if `deadheat test` built them: those of cargo, or in .deadheat-build.
 The finding's own statements and schedule are tried first, and then the new build is hunted.
 The answer is \"still there\", with a new replay, or \"not reproduced in N runs\", with how
 often it showed before and whether the search was complete. After a complete search the
@@ -54,6 +58,9 @@ pub struct Verify {
     /// A suppression file in ThreadSanitizer's format, for the program's other findings
     #[arg(long, value_name = "FILE")]
     suppressions: Option<PathBuf>,
+    /// Do not build the tests again
+    #[arg(long)]
+    no_build: bool,
     /// Run on the real file system
     #[arg(long)]
     no_isolation: bool,
@@ -96,6 +103,12 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     let target = Target::load(&store, &arguments.id).map_err(refusal)?;
     let target = target.ok_or_else(|| refusal(replay::not_recorded(&store, &arguments.id)))?;
     drop(store);
+    if program.is_none() && !arguments.no_build {
+        match Project::of_program(target.file()) {
+            Some(project) => project.rebuild(target.file())?,
+            None => cargo_targets::rebuild(&directory, target.file())?,
+        }
+    }
 
     let file = program.as_ref().map(|program| program.file.as_path());
     let result = verify::verify(&target, file, &options).map_err(refusal)?;

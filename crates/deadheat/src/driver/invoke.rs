@@ -40,6 +40,10 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     let mut words = response_file::expand(arguments);
     let wanted = Frontend::take(&mut words)?;
     let mut line = CommandLine::parse(language, &words);
+    if let Some(option) = prefix_map::for_project_copy(&line) {
+        words.insert(0, option);
+        line = CommandLine::parse(language, &words);
+    }
     let chosen = match line.has_work() {
         true => Compiler::choose(wanted, language)?,
         false => Compiler::for_questions(wanted, language)?,

@@ -47,6 +47,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+pub use prefix_map::{PROJECT_BUILD, PROJECT_COPY};
 pub use build::{build, variables as build_variables};
 
 /// The names by which a driver may be called, as the last part of `argv[0]`.

@@ -18,6 +18,24 @@ const OPTIONS: [&str; 2] = ["-ffile-prefix-map=", "-fdebug-prefix-map="];
 /// The kernel refuses an environment variable of 128 KiB or more.
 const LONGEST_VARIABLE: usize = 100_000;
 
+/// The directory in a project where `deadheat test` builds it.
+pub const PROJECT_BUILD: &str = ".deadheat-build";
+/// The copy of a Make project's sources in that directory.
+pub const PROJECT_COPY: &str = "copy";
+
+/// The option that makes reports name the original sources, for a compiler that runs in their copy.
+pub fn for_project_copy(line: &CommandLine) -> Option<OsString> {
+    line.inputs.iter().find(|input| input.content == Content::Source)?;
+    let (here, own) = (
+        std::env::current_dir().ok()?,
+        Path::new(PROJECT_BUILD).join(PROJECT_COPY),
+    );
+    let copy = here.ancestors().find(|above| above.ends_with(&own))?;
+    let (old, new) = (copy.to_str()?, copy.parent()?.parent()?.to_str()?);
+    // The option has no way to escape its separator.
+    (!old.contains('=')).then(|| format!("-fdebug-prefix-map={old}={new}").into())
+}
+
 /// The old and the new prefix of a mapping option.
 fn mapping(option: &str) -> Option<(&str, &str)> {
     OPTIONS

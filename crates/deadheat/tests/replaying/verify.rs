@@ -136,3 +136,33 @@ fn a_fix_in_a_library_is_seen_with_an_unchanged_executable() {
     let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
     assert!(next.contains("F1 is fixed"), "{next}");
 }
+
+#[test]
+fn a_race_is_still_there_if_it_comes_after_the_bound_of_its_own_runs() {
+    let source = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+atomic_int ticks;
+int total;
+static void *work(void *unused) {
+    total++;
+    return unused;
+}
+int main(void) {
+    pthread_t first, second;
+    pthread_create(&first, 0, work, 0);
+    pthread_join(first, 0);
+    for (int i = 0; i < TICKS; i++)
+        ticks++;
+    pthread_create(&second, 0, work, 0);
+    work(0);
+    pthread_join(second, 0);
+}
+"#;
+    let place = Place::new("verify-late");
+    place.build("late", &source.replace("TICKS", "1"));
+    assert_eq!(place.run(&["hunt", "--runs", "2", "--", "./late"]).0, 1);
+    place.build("late", &source.replace("TICKS", "200000"));
+    let (status, printed) = place.run(&["verify", "--runs", "2", "F1"]);
+    assert!(status == 1 && printed.contains("F1: still there\n"), "{printed}");
+}

@@ -2,8 +2,9 @@
 
 use super::{assert_snapshot, file};
 use deadheat_campaign::report::cause::{Group, Sources};
-use deadheat_campaign::report::format::Options;
-use deadheat_campaign::report::{Finding, schema, terminal};
+use deadheat_campaign::report::format::{self, Format, Options};
+use deadheat_campaign::report::{Finding, Report, schema, terminal};
+use serde_json::Value;
 
 const KINDS: [&str; 8] = [
     "data-race",
@@ -50,4 +51,44 @@ fn each_kind_in_each_language_fits_40_lines() {
 #[test]
 fn verbose_has_every_frame_and_address() {
     assert_snapshot("findings/verbose.txt", &rendered(&recorded("cpp", "deadlock"), true));
+}
+
+fn brief(finding: Finding) -> String {
+    let report = Report {
+        version: 1,
+        program: Default::default(),
+        findings: vec![finding],
+        stats: Default::default(),
+        notices: Vec::new(),
+        tests: Vec::new(),
+    };
+    let text = format::write(&report, Format::Brief, &Options::default());
+    assert!(serde_json::from_str::<Value>(&text).is_ok(), "{text}");
+    text.lines().nth(1).unwrap().into()
+}
+
+#[test]
+fn a_brief_finding_has_less_than_2_kb_whatever_its_names() {
+    fn lengthen(value: &mut Value, key: &str) {
+        match value {
+            Value::String(text) if ["function", "file", "name", "detail", "does"].contains(&key) => {
+                *text += &"\"é\\".repeat(900);
+            }
+            Value::Array(items) => items.iter_mut().for_each(|item| lengthen(item, key)),
+            Value::Object(fields) => fields.iter_mut().for_each(|(key, field)| lengthen(field, key)),
+            _ => {}
+        }
+    }
+    let mut all = String::new();
+    for language in ["c", "cpp", "rs"] {
+        for scenario in KINDS.into_iter().chain(["stale-read"]) {
+            let finding = recorded(language, scenario);
+            let mut long = serde_json::to_value(&finding).unwrap();
+            lengthen(&mut long, "");
+            let [usual, long] = [finding, serde_json::from_value(long).unwrap()].map(brief);
+            assert!(usual.len() < 2000 && long.len() < 2000, "{usual}\n{long}");
+            all += &format!("{usual}\n");
+        }
+    }
+    assert_snapshot("findings/brief.txt", &all);
 }

@@ -9,12 +9,12 @@ const COMPILERS: [&str; 3] = ["cc", "c++", "rustc"];
 
 fn commands(place: &Place) -> Vec<String> {
     let help = place.run(&["--help"]).1;
-    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let names = list
-        .take_while(|line| !line.is_empty())
-        .filter(|line| !line.starts_with("   "));
-    let names = names.filter_map(|line| line.split_whitespace().next());
-    names.filter(|name| *name != "help").map(String::from).collect()
+    let groups = help.split("\n\n").filter(|group| group.contains(":\n"));
+    let lines = groups.flat_map(|group| group.lines().skip(1));
+    lines
+        .filter_map(|line| line.split_whitespace().next())
+        .map(String::from)
+        .collect()
 }
 
 fn help(place: &Place, arguments: &[&str]) -> String {
@@ -39,6 +39,29 @@ fn every_help_text_is_as_recorded() {
         };
         assert_snapshot(&format!("help/{command}.txt"), &text);
     }
+}
+
+#[test]
+fn the_overview_has_every_command_and_each_short_help_fits_one_screen() {
+    let place = Place::new("short-help");
+    let mut commands = commands(&place);
+    let page = deadheat::cli::manual::options_page();
+    let mut all = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("## ")));
+    all.sort_unstable();
+    commands.sort();
+    assert_eq!(commands, all);
+    let own = all.iter().filter(|name| !COMPILERS.contains(name) && **name != "cargo");
+    let lines = own.map(|name| vec![*name, "-h"]);
+    let mut texts = String::new();
+    for words in lines.chain([vec!["-h"], vec!["cargo", "-h"], vec!["cargo", "test", "-h"]]) {
+        let text = help(&place, &words);
+        assert!(
+            text.lines().count() <= 24 && text.lines().all(|line| line.len() <= 80),
+            "{text}"
+        );
+        texts += &format!("$ deadheat {}\n{text}\n", words.join(" "));
+    }
+    assert_snapshot("help/short.txt", &texts);
 }
 
 #[test]

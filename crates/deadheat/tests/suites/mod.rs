@@ -10,6 +10,7 @@ mod launcher;
 mod planted;
 mod project;
 mod properties;
+mod recognised;
 mod shards;
 mod shop;
 mod slurm;

@@ -309,7 +309,7 @@ impl fmt::Display for InputsNotice {
             }
             Self::Resumed { inputs, rerun } => write!(
                 f,
-                "continued an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--anew \
+                "continued an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--restart \
                  starts from scratch)"
             ),
             Self::TooLargeToStore => {
@@ -348,7 +348,7 @@ impl Loss {
         match self {
             Loss::Diverged => "runs left the path that they were made for",
             Loss::FlipLimit => {
-                "branch flips were skipped at the limit for their branch edge or path; --per-side raises it"
+                "branch flips were skipped at the limit for their branch edge or path; --max-flips raises it"
             }
             Loss::Pinned => "symbolic addresses or lengths were fixed to their value",
             Loss::Concretised => {

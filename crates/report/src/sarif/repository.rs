@@ -18,7 +18,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'~');
 
 /// The root of the sources.
-pub(super) struct Repository {
+pub(crate) struct Repository {
     root: PathBuf,
     artifacts: HashMap<PathBuf, Value>,
 }
@@ -53,6 +53,11 @@ impl Repository {
     /// The root as an absolute URI.
     pub fn uri(&self) -> String {
         format!("file://{}", encoded(&self.root.join("")))
+    }
+
+    /// The path of a frame's file from the root, unless it is elsewhere.
+    pub fn within(&self, frame: &Frame) -> Option<PathBuf> {
+        Some(locate(frame, &self.root)).filter(|path| path.is_relative() && frame.line > 0)
     }
 
     /// The `artifactLocation` of a frame's file. One outside the repository gets an absolute URI.

@@ -2,6 +2,7 @@
 
 use super::style::{BOLD, colour, paint};
 use crate::cause::{self, Group};
+use crate::concurrency::Concurrency;
 use crate::document::Report;
 use crate::finding::{Finding, own};
 use crate::options::Options;
@@ -11,6 +12,9 @@ use crate::words::{self, count};
 use crate::{baseline, test_result, verdict};
 use deadheat_model::Verdict;
 use std::fmt::{Result, Write};
+
+/// The most untested functions that are listed without `--verbose`.
+const MAX_UNTESTED: usize = 10;
 
 pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Options) -> Result {
     let groups = cause::grouped(shown.iter().copied());
@@ -32,18 +36,17 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
         options.verbose,
     ));
     let stats = &report.stats;
-    // A store keeps the verdict of each test, but not its coverage.
-    let last_line = match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
-        true => Some((Vec::new(), verdict::short(stats.complete.get(), &stats.remaining))),
-        false if !verdict::has_coverage(stats) => verdict::line(stats).map(|line| (Vec::new(), line)),
-        false => super::last_line::of(report, options),
-    };
+    let last_line = last_lines(report, options);
     totals(out, report, options)?;
     work(out, stats, last_line.is_none())?;
     for line in baseline::lines(report) {
         writeln!(out, "{}", printable(&line))?;
     }
     harmless(out, &stats.harmless, options)?;
+    stats
+        .concurrency
+        .iter()
+        .try_for_each(|coverage| concurrency(out, coverage, options))?;
     for note in crate::notice::for_terminal(&report.notices, options.verbose) {
         writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
     }
@@ -52,6 +55,17 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     };
     details.iter().try_for_each(|detail| writeln!(out, "{detail}"))?;
     writeln!(out, "{}", paint(BOLD, line))
+}
+
+/// The lines before the last, and the verdict. Commands that do not hunt have none.
+pub fn last_lines(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
+    let stats = &report.stats;
+    // A store keeps the verdict of each test, but not its coverage.
+    match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
+        true => Some((Vec::new(), verdict::short(stats.complete.get(), &stats.remaining))),
+        false if !verdict::has_coverage(stats) => verdict::line(stats).map(|line| (Vec::new(), line)),
+        false => super::last_line::of(report, options),
+    }
 }
 
 fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
@@ -111,6 +125,37 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
         writeln!(out, "{why}: {} of the candidates were not tried", stats.untried)
     } else {
         writeln!(out, "{why}")
+    }
+}
+
+fn concurrency(out: &mut String, coverage: &Concurrency, options: &Options) -> Result {
+    let (untested, runs) = (coverage.functions.untested(), count(coverage.measured.into(), "run"));
+    write!(out, "concurrency coverage of {runs}")?;
+    if coverage.stopped > 0 {
+        write!(out, " ({} not measured)", coverage.stopped)?;
+    }
+    let functions = count(untested.len() as u64, "function");
+    writeln!(
+        out,
+        ": {functions} never ran beside some function that uses the same state"
+    )?;
+    let listed = if options.verbose { untested.len() } else { MAX_UNTESTED };
+    for one in untested.iter().take(listed) {
+        let (at, names) = (&one.at, one.never_beside.iter().take(3));
+        let mut names = Vec::from_iter(names.map(|other| &*other.function)).join(", ");
+        if one.never_beside_count > 3 {
+            names += &format!(" and {} more", one.never_beside_count - 3);
+        }
+        let file = at.file.rsplit('/').next().unwrap_or_default();
+        writeln!(
+            out,
+            "  {}",
+            printable(&format!("{} at {file}:{}, never beside {names}", at.function, at.line))
+        )?;
+    }
+    match untested.len().saturating_sub(listed) {
+        0 => Ok(()),
+        more => writeln!(out, "  and {more} more (--verbose lists them)"),
     }
 }
 

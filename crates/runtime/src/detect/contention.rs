@@ -5,6 +5,7 @@
 
 use crate::base::held::{Held, Shared};
 use crate::base::report;
+use crate::detect::sharing::{self, Kind};
 use crate::memory::stacks;
 use crate::thread::{Thread, table};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -40,6 +41,7 @@ static CALLS: Held<BTreeMap<Call, Met>> = Held::new(BTreeMap::new());
 /// Contention is recorded from now on.
 pub fn start() {
     IS_ON.set(true);
+    sharing::start();
     crate::sched::state::scheduler().watch_every_point();
 }
 
@@ -66,6 +68,7 @@ fn note(t: &Thread, next: &Operation) {
         Operation::Atomic(access) => (access.bytes.start, true, access.kind.writes()),
         _ => return,
     };
+    sharing::note(t, address, if is_atomic { Kind::Atomic(writes) } else { Kind::Lock });
     let call = (stacks::last_of(t, is_atomic), is_atomic);
     let (mut calls, mut objects) = (CALLS.borrow_mut(), OBJECTS.borrow_mut());
     let met = calls.entry(call).or_insert(Met::Nothing);
@@ -99,6 +102,7 @@ pub fn forget(start: u64, len: u64) {
     if IS_ON.get() {
         let range = start..start.saturating_add(len);
         OBJECTS.borrow_mut().extract_if(range, |_, _| true).for_each(drop);
+        sharing::forget(start, len);
     }
 }
 
@@ -113,5 +117,6 @@ pub fn finish() {
             is_contended: met == Met::Contention,
         });
         report::write(&Record::Contention(calls.collect()));
+        sharing::finish();
     }
 }

@@ -217,6 +217,7 @@ pub fn thread_created(parent: ThreadId, child: ThreadId) {
         clocks.created(parent, child);
     });
     unseen::thread_created(parent);
+    crate::detect::sharing::thread_created(parent, child);
 }
 
 /// `t` starts to run user code. Called on that thread.
@@ -403,6 +404,7 @@ pub fn switched(to: ThreadId) {
     crate::detect::library_order::switched(from, to);
     unseen::switched(from, to);
     functions::switched(to);
+    crate::detect::sharing::new_turn();
     refresh(to);
 }
 

@@ -152,6 +152,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
                 }
             } else {
                 stop();
+                crate::detect::sharing::accessed(t, site, address);
                 crate::direct::event_trace::watched_access(site, address, len);
             }
         }

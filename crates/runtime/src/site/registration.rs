@@ -89,7 +89,8 @@ pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
 pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     match crate::base::settings::mode()? {
         Mode::Confirm(targets) => wanted(targets, id, kind),
-        Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
+        Mode::Schedule => is_scheduled(kind).then_some(false),
+        Mode::Functions => synchronises(kind).then_some(false),
         Mode::Granules { .. }
         | Mode::Statements { .. }
         | Mode::ReadsFromGranules { .. }
@@ -101,6 +102,12 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
                 .then_some(false)
         }
     }
+}
+
+/// Whether a run of `Mode::Schedule` has the sites of this kind. One that measures concurrency coverage has the plain accesses too.
+fn is_scheduled(kind: SiteKind) -> bool {
+    let is_plain = matches!(kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite);
+    synchronises(kind) || is_plain && crate::detect::contention::is_on()
 }
 
 /// Switches on what the plan wants in every module that is not yet; called by start-up once the plan
@@ -162,7 +169,7 @@ fn attach(module: &mut Module, mode: &Mode) {
             outcome
         }
         Mode::Confirm(targets) => patch_targets(module, targets),
-        Mode::Schedule => patch::sites(module, |_, kind| synchronises(kind).then_some(false)),
+        Mode::Schedule => patch::sites(module, |_, kind| is_scheduled(kind).then_some(false)),
     };
     report_failures(&outcome);
     module.refill(REGISTRY.budget.get());

@@ -149,6 +149,7 @@ pub(in crate::session) fn hunt_one(
 fn rules(options: &Options) -> Rules {
     let mut rules = Rules::new(options.seed);
     rules.switch = options.switch;
+    rules.plan.extension.second.max_steps = options.max_directed_steps;
     rules.tries = options.tries.unwrap_or(rules.tries);
     if let Some(runs) = options.runs {
         (rules.tries, rules.early) = (runs.max(1), false);
@@ -187,15 +188,19 @@ fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> 
         purse,
         ..
     } = hunter;
-    let (mut hunt, mut phase) = findings.conclude(&mut subject, &search)?;
+    let (mut hunt, phase) = findings.conclude(&mut subject, &search)?;
     let (stats, stage, input) = (&mut hunt.report.stats, &subject.stage, subject.input);
-    if subject.options.measures_concurrency {
+    // A suite measures each of its tests by itself, also those that need no hunt.
+    if subject.options.measures_concurrency && !subject.deadlines.is_in_suite {
         // The hunt's own budget may be used up.
         stage.set_deadline(subject.deadlines.total);
-        let run = stage.executor().run(&concurrency::plan(&subject.rules.plan));
-        run.iter().for_each(|run| phase.know(run));
-        let records = run.map(|run| run.records).unwrap_or_default();
-        stats.concurrency = Some(concurrency::of(&records, &phase.sites));
+        let usual = &subject.rules.plan.extension;
+        stats.concurrency = Some(concurrency::measure(
+            stage,
+            &phase.sites,
+            usual.ending,
+            usual.third.has_harness_thread,
+        ));
     }
     (stats.seconds, stats.search.schedules_reused) = (begun.elapsed().as_secs_f64(), runs.journal.recalled);
     (stats.detecting_seconds, stats.exploring_seconds) = (times.detecting.as_secs_f64(), times.random.as_secs_f64());

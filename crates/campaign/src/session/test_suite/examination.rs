@@ -47,6 +47,8 @@ pub(super) struct Examination {
     pub needs_real_system: bool,
     /// The instrumented files of its first run.
     pub modules: Vec<deadheat_wire::record::Module>,
+    /// Its concurrency coverage, if that was measured.
+    pub concurrency: Option<deadheat_report::concurrency::Concurrency>,
 }
 
 impl Examination {
@@ -70,6 +72,7 @@ impl Examination {
             lacks_detection: false,
             needs_real_system: false,
             modules: Vec::new(),
+            concurrency: None,
         };
         examination.leave_out(Reason::NotStarted);
         examination

@@ -24,6 +24,8 @@ pub(super) struct Recorder<'a> {
     earlier: HashMap<(String, String), StoredTest>,
     /// The hash of each executable when the suite began.
     builds: HashMap<&'a Path, u64>,
+    /// For each executable, the test whose concurrency coverage is stored with all its lines.
+    keeps_lines: Mutex<HashMap<u64, (String, String)>>,
 }
 
 impl<'a> Recorder<'a> {
@@ -42,6 +44,7 @@ impl<'a> Recorder<'a> {
             others,
             earlier: earlier.into_iter().map(|test| (test.key(), test)).collect(),
             builds: files.into_iter().map(hashed).collect(),
+            keeps_lines: Mutex::default(),
         };
         recorder.forget_removed_tests();
         let unfinished = selected.iter().map(|test| StoredTest {
@@ -119,6 +122,13 @@ impl<'a> Recorder<'a> {
                 .filter(|finding| finding.counts_as() > Verdict::Suspected)
                 .count(),
             unfinished: false,
+            concurrency: test.concurrency.clone().map(|mut coverage| {
+                let key = (result.group.clone(), result.name.clone());
+                if *lock(&self.keeps_lines).entry(program).or_insert_with(|| key.clone()) != key {
+                    coverage.programs.clear();
+                }
+                coverage
+            }),
         }
     }
 

@@ -7,6 +7,7 @@ use super::recorder::Recorder;
 use super::{Observer, Settings, TestSuite, fixtures, lock};
 use crate::budget::LARGEST_PART;
 use crate::budget::{Budget, reserve};
+use crate::findings::concurrency;
 use crate::options::Options;
 use crate::predict::earlier::Earlier;
 use crate::program::site_index::SiteIndex;
@@ -19,10 +20,13 @@ use crate::session::unstored::Unstored;
 use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
 use deadheat_confirm::Host;
+use deadheat_confirm::Stage;
 use deadheat_planner::price::{self, Pool};
 use deadheat_planner::{Cost, Effort};
+use deadheat_report::concurrency::Concurrency;
 use deadheat_report::stats::Price;
 use deadheat_report::test_result::{Reason, TestStatus, Unrepeatable};
+use deadheat_wire::extension::Ending;
 use deadheat_wire::record::Module;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -333,6 +337,9 @@ impl<'a> Runner<'a> {
         };
         if job.pass != Pass::Searches {
             examination.begin(test, options, common, self.continuation(test, options, job.has_price));
+            if options.measures_concurrency && !examination.modules.is_empty() {
+                examination.concurrency = self.concurrency(test, options, &examination.modules);
+            }
         }
         let Some(first) = &examination.first else { return };
         // Such a hunt only describes the first run, so it need not wait.
@@ -377,6 +384,20 @@ impl<'a> Runner<'a> {
                 self.session.collector.known(&hunt.report.findings);
             }
         }
+    }
+
+    /// Measures a test's concurrency coverage in one further run, which the price does not cover.
+    fn concurrency(&self, test: &Test, options: &Options, modules: &[Module]) -> Option<Concurrency> {
+        let limit = options.limit.unwrap_or(crate::session::hunt::TEST_TIMEOUT);
+        let stage = Stage::new(test.program.clone(), options.stage(limit)).ok()?;
+        stage.set_deadline(self.budget().deadline());
+        let sites = self.sites(test, modules);
+        Some(concurrency::measure(
+            &stage,
+            &sites,
+            Ending::after(0),
+            test.has_harness_thread,
+        ))
     }
 
     /// The test's entry in the cache. The quick effort searches nothing, so it leaves the cache alone.

@@ -32,6 +32,7 @@ pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
             let notes = store.notes(Subject::Hunt(test.program, input))?;
             notices.extend(notes.notices);
             coverage.take_in(notes.stats);
+            test.concurrency = test.concurrency.take().or(notes.concurrency);
         }
         if test.result.reason == Some(Reason::VerdictNotStored) && programs.insert(test.program) {
             notices.extend(store.notes(Subject::Program(test.program))?.notices);
@@ -66,7 +67,11 @@ pub fn without_database(directory: &Path, error: &StoreError) -> Option<Report> 
 /// Adds to a report of single hunts what the store knows about its suite as a whole.
 pub fn note_suite(store: &Store, report: &mut Report) -> Result<(), StoreError> {
     add_notices(report, store.notes(Subject::Suite)?.notices);
-    let tests = store.tests()?;
+    let mut tests = store.tests()?;
+    for test in &mut tests {
+        test.result.earlier_build = test.concurrency.is_some() && changed_file(test).is_some();
+    }
+    report.stats.concurrency = crate::store::concurrency_of(&tests).or(report.stats.concurrency.take());
     let open = tests
         .iter()
         .filter(|test| test.unfinished || changed_file(test).is_some());
@@ -94,6 +99,7 @@ pub fn add_notices(report: &mut Report, notices: impl IntoIterator<Item = Notice
 
 /// A report of these tests, without findings and notices.
 fn report_of(tests: Vec<StoredTest>, directory: &Path, mut stats: Stats) -> Report {
+    stats.concurrency = crate::store::concurrency_of(&tests);
     let tests: Vec<TestResult> = tests.into_iter().map(|test| test.result).collect();
     for test in &tests {
         stats.runs += test.runs;

@@ -182,6 +182,7 @@ impl Total {
     pub fn finish(mut self) -> (Merged, Vec<StoredTest>) {
         let work = self.job.work;
         let notices = self.all_notices();
+        self.stats.concurrency = crate::store::concurrency_of(&self.stored_tests);
         let mut report = Report {
             version: document::VERSION,
             program: self.program,

@@ -77,7 +77,7 @@ pub struct Searching {
     #[arg(long, value_name = "MODE", default_value = "off", value_parser = prune, help_heading = "Exploring inputs")]
     pub prune: deadheat_campaign::explore::Prune,
     /// Maximum number of inputs to generate
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Exploring inputs")]
+    #[arg(long = "max-inputs", alias = "most-inputs", value_name = "N", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Exploring inputs")]
     pub most_inputs: Option<u64>,
     /// Get inputs from the solver only, without random mutation
     #[arg(long, help_heading = "Exploring inputs")]
@@ -86,10 +86,10 @@ pub struct Searching {
     #[arg(long, value_name = "KINDS", help_heading = "Exploring inputs")]
     pub fixed: Option<deadheat_campaign::explore::Fixed>,
     /// Maximum number of flips towards one branch edge
-    #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..), help_heading = "Exploring inputs")]
+    #[arg(long = "max-flips", alias = "per-side", value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..), help_heading = "Exploring inputs")]
     pub per_side: u32,
     /// Start from scratch instead of continuing a stored exploration
-    #[arg(long, help_heading = "Exploring inputs")]
+    #[arg(long = "restart", alias = "anew", help_heading = "Exploring inputs")]
     pub anew: bool,
     /// Print the branch coverage of each source file
     #[arg(long, help_heading = "Exploring inputs")]
@@ -101,7 +101,7 @@ pub struct Searching {
     #[arg(long, value_name = "DIR", help_heading = "Exploring inputs")]
     pub export: Option<PathBuf>,
     /// Bytes by which an argument, a variable or standard input may grow
-    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u32).range(..4096), help_heading = "Exploring inputs")]
+    #[arg(long = "max-growth", alias = "room", value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u32).range(..4096), help_heading = "Exploring inputs")]
     pub room: u32,
 }
 
@@ -138,7 +138,12 @@ pub struct Runs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000), conflicts_with = "runs", help_heading = "Search")]
     pub tries: Option<u32>,
     /// Maximum number of random schedules; by default they continue while they show new orders of events
-    #[arg(long, value_name = "N", help_heading = "Search")]
+    #[arg(
+        long = "random-schedules",
+        alias = "walks",
+        value_name = "N",
+        help_heading = "Search"
+    )]
     pub walks: Option<u32>,
     /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
     #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model(), help_heading = "Search")]
@@ -190,6 +195,10 @@ pub struct Runs {
     /// Write which lines ran beside another thread, and which locks and atomics were contended, in lcov's format
     #[arg(long, value_name = "FILE", help_heading = "Report")]
     pub concurrency_lcov: Option<PathBuf>,
+    /// Measure which functions share state and never ran beside each other, in one further run of each test. The report lists them,
+    /// and the store keeps them
+    #[arg(long, help_heading = "Report")]
+    pub concurrency_coverage: bool,
     /// Directory that keeps findings and schedules; .deadheat beside the program by default
     #[arg(long, value_name = "DIR")]
     pub store: Option<PathBuf>,
@@ -233,12 +242,15 @@ impl Serving {
 /// What is written where.
 #[derive(Clone, Debug, Args)]
 pub struct Output {
-    /// human, json, sarif, junit or html
+    /// human, json, brief (short JSON), sarif, junit, html, markdown or github (annotations)
     #[arg(long, value_name = "FORMAT", default_value = "human", value_hint = clap::ValueHint::Other)]
     pub format: Format,
     /// Write the report to a file
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    /// Also write the report in another format, as in sarif:deadheat.sarif; may be repeated
+    #[arg(long, value_name = "FORMAT:FILE", value_parser = further_report, help_heading = "Report")]
+    pub also: Vec<(Format, PathBuf)>,
     /// Also list the candidates that were not proven, and why
     #[arg(long, help_heading = "Report")]
     pub suspected: bool,
@@ -259,7 +271,24 @@ pub struct Output {
     pub quiet: bool,
 }
 
+fn further_report(text: &str) -> Result<(Format, PathBuf), String> {
+    match text.split_once(':') {
+        Some((format, file)) if !file.is_empty() => Ok((format.parse()?, file.into())),
+        _ => Err("write a format and a file, as in sarif:deadheat.sarif".into()),
+    }
+}
+
 impl Output {
+    /// The files that reports are written to.
+    pub fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        self.output.iter().chain(self.also.iter().map(|(_, file)| file))
+    }
+
+    /// Whether some report has this format.
+    pub fn has(&self, format: Format) -> bool {
+        self.format == format || self.also.iter().any(|(other, _)| *other == format)
+    }
+
     /// Applies the `fail-on` of a configuration file, unless the command line has `--fail-on`.
     pub fn fail_by_default_on(&mut self, configured: Option<deadheat_campaign::report::exit::Threshold>) {
         if let Some(threshold) = configured.filter(|_| !self.fail_on_source.is_command_line) {

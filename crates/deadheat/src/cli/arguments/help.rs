@@ -1,18 +1,24 @@
 //! The examples and notes at the end of each command's help.
 
 pub const DEADHEAT: &str = "\
-Build a program with deadheat's compiler, hunt for bugs, and replay one:
+Test a cargo, CMake, Meson or Make project, and check a fix:
+
+  deadheat test
+  deadheat replay F1
+  deadheat verify F1
+
+Hunt in one program:
 
   deadheat cc -g -O1 -pthread bank.c -o bank
   deadheat hunt -- ./bank 100
-  deadheat replay F1
-
-A whole build:  deadheat build -- make -j4
-A test suite:   deadheat test BUILD_DIRECTORY
-A Rust package: cargo deadheat test (see cargo deadheat --help)
 
 Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 deadheat
 could not finish (the findings so far are still reported).";
+
+/// The last lines of both forms of the overview.
+pub const NEXT: &str = "\
+`deadheat COMMAND -h` lists the common options, and `--help` all of them.
+`deadheat --version` prints the version.";
 
 pub const HUNT: &str = "\
 Examples:
@@ -89,7 +95,8 @@ Give the same program and arguments as to `deadheat detect`.";
 pub const REPORT: &str = "\
 Examples:
 
-  deadheat report --verbose                   the last findings in full, without a new hunt
+  deadheat report F1                          one finding in full
+  deadheat report F1 --format brief           the same as short JSON
   deadheat report --store build/.deadheat --format json
   deadheat report --program ./bank --format sarif --output bank.sarif
   deadheat report --store build/.deadheat --all --format junit

@@ -3,6 +3,7 @@
 //! Only cargo knows the directory, environment and arguments of each, so `cargo test` is run with a runner that records
 //! its command and starts nothing.
 
+use super::Place;
 use super::cargo_runner::Runner;
 use crate::cli::cargo::{build_tests, finished, of_cargo};
 use crate::cli::refusal::Refusal;
@@ -129,6 +130,40 @@ pub fn discover(
         found
     };
     in_workspace().map_err(|error| Refusal::Failed(error.to_string()))
+}
+
+/// The file in a store that has the directory and the arguments of its last cargo suite.
+const BUILD: &str = "cargo-build.json";
+
+/// Keeps what `verify` needs to build a suite again, if that is one cargo workspace.
+pub fn remember_build(places: &[Place], store: &Path) {
+    // Without the file, `verify` says if the program is unchanged.
+    let _ = match places {
+        [Place::Cargo(directory, arguments)] => std::fs::create_dir_all(store).and_then(|()| {
+            let build = (directory.as_os_str(), before_dashes(arguments));
+            std::fs::write(store.join(BUILD), serde_json::to_vec(&build)?)
+        }),
+        _ => std::fs::remove_file(store.join(BUILD)),
+    };
+}
+
+/// Builds the tests of a store's last cargo suite again, if this program is one of them.
+pub fn rebuild(store: &Path, program: &Path) -> Result<(), Refusal> {
+    let build = std::fs::read(store.join(BUILD)).unwrap_or_default();
+    let is_test = program.parent().is_some_and(|directory| directory.ends_with("deps"));
+    let Some((directory, mut arguments)) = serde_json::from_slice::<(OsString, Vec<OsString>)>(&build)
+        .ok()
+        .filter(|_| is_test)
+    else {
+        return Ok(());
+    };
+    arguments.insert(0, "--no-run".into());
+    match discover(directory.as_ref(), &arguments, &mut Discovery::default())? {
+        ControlFlow::Break(status) if status != ExitCode::SUCCESS => Err(Refusal::Failed(
+            "cargo could not build the tests, so nothing was verified".into(),
+        )),
+        _ => Ok(()),
+    }
 }
 
 fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow<ExitCode, PathBuf>, Box<dyn Error>> {

@@ -3,6 +3,7 @@
 use super::{Place, Prepared, TestOptions, cargo_shim, settings};
 use crate::cli::refusal::Refusal;
 use deadheat_campaign::confirm::{End, Program};
+use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::Format;
 use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};
 use deadheat_campaign::suite::test_case::Test;
@@ -37,6 +38,17 @@ pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
         shell.environment.push((name.into(), value));
     }
     Ok(Place::Command(name, shell))
+}
+
+/// The place of a test command that deadheat has chosen for a project.
+pub(super) fn in_directory(words: &[std::ffi::OsString], directory: PathBuf) -> Result<Place, Refusal> {
+    let words = words.iter().map(|word| shell_word(word.as_encoded_bytes()));
+    let mut place = place(Vec::from_iter(words).join(" ").as_ref())?;
+    if let Place::Command(_, shell) = &mut place {
+        shell.environment.retain(|(name, _)| name != "PWD");
+        shell.directory = directory;
+    }
+    Ok(place)
 }
 
 /// A command with this process's whole environment, since it may build with deadheat too.
