@@ -9,13 +9,15 @@ use crate::{Outcome, install, licences, process};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The files and directories of the repository that the packages have in `share/doc/deadheat`.
-pub const DOCUMENTS: [&str; 6] = [
+pub const DOCUMENTS: [&str; 8] = [
     "README.md",
     "CHANGELOG.md",
     "LICENSE-MIT",
     "LICENSE-APACHE",
     "docs",
     "examples",
+    "packaging",
+    "skills",
 ];
 
 /// Writes both files.
