@@ -252,8 +252,8 @@ fn options_that_cannot_work_together_are_refused_by_name() {
         ("table --stdin x".into(), ["--stdin", "table"]),
         ("cargo test --input i1".into(), ["--input", "deadheat test"]),
     ];
-    let search = "--search=depth-first --prune=off --most-inputs=3 --no-mutation --fixed=time --per-side=40 --anew \
-                  --coverage --lcov=x --export=x --room=1";
+    let search = "--search=depth-first --prune=off --max-inputs=3 --no-mutation --fixed=time --max-flips=40 --restart \
+                  --coverage --lcov=x --export=x --max-growth=1";
     for option in search.split(' ') {
         let name = option.split('=').next().unwrap_or(option);
         refused.push((format!("hunt {option}"), [name, "--explore"]));
@@ -273,7 +273,10 @@ fn an_option_without_effect_gets_a_notice() {
     for (line, notice) in [
         ("hunt --runs 2 --budget 5s", "--budget has no effect with --runs"),
         ("detect --fail-fast", "--fail-fast has no effect with `deadheat detect`"),
-        ("confirm --walks 3", "--walks has no effect with `deadheat confirm`"),
+        (
+            "confirm --walks 3",
+            "--random-schedules has no effect with `deadheat confirm`",
+        ),
     ] {
         let (_, report) = report(&place, &format!("{line} -- ./modes single"));
         assert!(

@@ -94,7 +94,7 @@ fn meson_properties_are_honoured() {
 #[test]
 fn an_empty_or_uninstrumented_suite_is_an_error() {
     let project = Project::copy("fixtures", "nothing");
-    let (status, output) = project.0.run(&["test"]);
+    let (status, output) = project.0.run(&["test", "."]);
     assert!(status == 2 && output.contains("source directory"), "{output}");
     project.must("cmake", &["-G", "Ninja", "-B", "build", "-DCMAKE_C_COMPILER=cc"]);
     project.rebuild();
