@@ -160,5 +160,5 @@ fn a_damaged_exploration_is_told_with_what_to_do() {
     let sql = "INSERT INTO explorations (program, input, body) VALUES (1, 2, x'ff00ff')";
     store.connection.execute(sql, []).unwrap();
     let error = store.exploration::<Vec<String>>(1, 2).unwrap_err().to_string();
-    assert!(error.contains("cannot be read") && error.contains("--anew"), "{error}");
+    assert!(error.contains("cannot be read") && error.contains("--restart"), "{error}");
 }
