@@ -21,7 +21,7 @@ const LIFETIME_WORDS: [&str; 12] = [
     "new", "init", "create", "default", "build", "builder", "destroy", "free", "drop", "fini", "deinit", "cleanup",
 ];
 
-/// Measures one run of a stage's program. `sites` are read anew if the run has other modules.
+/// Measures one run of a stage's program. `sites` are read again if the run has other modules.
 pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harness_thread: bool) -> Concurrency {
     let mut plan = Plan::new(Mode::Schedule, Policy::Fifo).with_ending(ending);
     plan.extension.second.records_contention = true;
