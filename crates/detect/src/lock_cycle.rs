@@ -50,6 +50,33 @@ pub struct Cycles {
     pub cut: u64,
 }
 
+impl Cycles {
+    /// Adds the cycles of `order` that are at new places.
+    pub fn add(&mut self, order: &LockOrder) {
+        let found = cycles(order);
+        let known: HashSet<_, FxBuildHasher> = self.cycles.iter().map(|cycle| places(cycle)).collect();
+        self.cycles.extend(found.cycles.into_iter().filter(|cycle| !known.contains(&places(cycle))));
+        self.cut += found.cut + self.cycles.len().saturating_sub(CYCLES) as u64;
+        self.cycles.truncate(CYCLES);
+    }
+
+    /// Lets `order` forget the waits of threads that were joined long ago, after adding their cycles.
+    pub fn take_past(&mut self, order: &mut LockOrder) {
+        if let Some(past) = order.past() {
+            self.add(order);
+            order.forget(&past);
+        }
+    }
+}
+
+/// Where the threads of a cycle wait, and where they took what is waited for.
+fn places(cycle: &[Part]) -> Vec<(u32, u32)> {
+    let place = |p: &Part| (p.wants.place, p.wanted.map_or(u32::MAX, |at| p.holds[at].place));
+    let mut places: Vec<(u32, u32)> = cycle.iter().map(place).collect();
+    places.sort_unstable();
+    places
+}
+
 /// Finds the cycles.
 pub fn cycles(order: &LockOrder) -> Cycles {
     let all = order.dependencies();
@@ -234,10 +261,7 @@ impl<'a> Search<'a> {
             }
         };
         let cycle: Vec<Part> = self.chain.iter().zip(&threads).map(part).collect();
-        let place = |p: &Part| (p.wants.place, p.wanted.map_or(u32::MAX, |at| p.holds[at].place));
-        let mut places: Vec<(u32, u32)> = cycle.iter().map(place).collect();
-        places.sort_unstable();
-        if self.seen.insert(places) {
+        if self.seen.insert(places(&cycle)) {
             self.found.cycles.push(cycle);
         }
     }

@@ -14,7 +14,7 @@
 //!
 //! The result is a suspicion: only an execution shows a deadlock. Cost: a hash over what the thread holds, per
 //! wait; a bounded number of dependencies, and what is left out is counted. Beyond their bound, moments are merged into one
-//! that is ordered with fewer others, so no cycle is lost.
+//! that is ordered with fewer others, so no cycle is lost. Dependencies that are ordered before everything to come make room for new ones.
 
 use crate::vector_clock::{Epoch, VectorClock};
 use alloc::collections::VecDeque;
@@ -26,6 +26,8 @@ use rustc_hash::FxBuildHasher;
 
 /// Most dependencies kept.
 const DEPENDENCIES: usize = 1 << 15;
+/// With fewer dependencies, it does not pay to look for those of the past.
+const MIN_SWEEP: usize = 1 << 10;
 /// The maximum of distinct moments of a dependency.
 const MOMENTS: usize = 24;
 /// Most moments of one thread.
@@ -190,6 +192,7 @@ struct Thread {
     /// What it owed at its last signal, and its waits since.
     signalled: Option<Hold>,
     unsignalled: usize,
+    is_joined: bool,
 }
 
 /// A wait, with its thread's clock and stamp.
@@ -220,6 +223,8 @@ pub struct LockOrder {
     /// Such hashes, each with the stamp of a moment that the dependency has.
     noted: Vec<(u64, u64)>,
     stamps: u64,
+    /// The dependencies that were left by the last search for those of the past.
+    swept: usize,
     /// Dependencies not kept for want of room.
     pub cut: u64,
 }
@@ -268,10 +273,45 @@ impl LockOrder {
     /// `thread` has joined `child`; its wait was told before by [`waits`](Self::waits).
     pub fn joined(&mut self, thread: ThreadId, child: ThreadId) {
         self.thread(child.max(thread));
+        self.threads[child.index()].is_joined = true;
         let known = self.threads[child.index()].clock.clone();
         let record = &mut self.threads[thread.index()];
         record.clock.join(&known);
         record.shared = None;
+    }
+
+    /// Says for each dependency whether it is *past*: creation and joining order it before all later waits, so it forms no cycle with them.
+    /// There is an answer only if the table has doubled since the last one, and most of it is past.
+    pub(crate) fn past(&mut self) -> Option<Vec<bool>> {
+        if self.dependencies.len() < MIN_SWEEP.max(2 * self.swept) {
+            return None;
+        }
+        // A signal may still report a thread's recent waits.
+        let live = self.threads.iter().enumerate().filter(|(_, thread)| !thread.is_joined);
+        let earliest = live.map(|(index, thread)| (index, thread.recent.front().map_or(&thread.clock, |wait| &*wait.clock)));
+        let earliest = Vec::from_iter(earliest);
+        let is_past = |moment: &Moment| {
+            let is_known = |(index, clock): &(usize, &VectorClock)| *index == moment.thread.index() || clock.get(moment.thread) >= moment.epoch;
+            !moment.is_of_several() && earliest.iter().all(is_known)
+        };
+        let past = Vec::from_iter(self.dependencies.iter().map(|dependency| dependency.moments.iter().all(is_past)));
+        let left = past.iter().filter(|is_past| !**is_past).count();
+        let pays = 2 * left < past.len();
+        self.swept = if pays { left } else { past.len() };
+        pays.then_some(past)
+    }
+
+    /// Drops the dependencies that are [`past`](Self::past).
+    pub(crate) fn forget(&mut self, past: &[bool]) {
+        let mut kept = 0;
+        let moved = Vec::from_iter(past.iter().map(|is_past| {
+            kept += u32::from(!is_past);
+            (!is_past).then(|| kept - 1)
+        }));
+        self.index.retain(|_, at| moved[*at as usize].map(|new| *at = new).is_some());
+        let mut past = past.iter();
+        self.dependencies.retain(|_| past.next() == Some(&false));
+        self.noted.clear();
     }
 
     /// `thread` waits, or would have waited, without a time limit for a resource; `but` is a lock that it gives

@@ -1,6 +1,6 @@
 //! Cycles of waiting: which orders of locks, joins and signals are candidates for a deadlock, and which are not.
 
-use deadheat_detect::{LockOrder, Resource, cycles};
+use deadheat_detect::{Cycles, LockOrder, Resource, cycles};
 use deadheat_model::{LockMode, ObjectId, ObjectKind, ThreadId};
 
 use LockMode::{Read, Write};
@@ -355,4 +355,33 @@ fn an_inversion_below_many_held_locks_is_found() {
     run.take(1, A, Write).take(1, B, Write);
     run.take(2, B, Write).take(2, A, Write);
     assert_eq!((cycles(&run.order).cycles.len(), run.order.cut), (1, 0));
+}
+
+#[test]
+fn rounds_with_new_locks_and_threads_never_fill_the_table() {
+    // In each round, two new threads nest many new locks. One thread of one round may reverse a pair.
+    let found = |reversed: Option<u32>| {
+        let (main, mut order, mut found) = (ThreadId::MAIN, LockOrder::new(), Cycles::default());
+        for round in 0..200 {
+            let workers = [2 * round + 1, 2 * round + 2];
+            workers.iter().for_each(|worker| order.created(main, ThreadId(*worker)));
+            for worker in workers {
+                for pair in 0..100 {
+                    let [a, b] = [0x100, 0x200].map(|base| object(ObjectKind::Mutex, base + pair, round));
+                    match reversed == Some(worker) && pair == 7 {
+                        true => nest(&mut order, worker, b, a),
+                        false => nest(&mut order, worker, a, b),
+                    }
+                }
+                order.joined(main, ThreadId(worker));
+                found.take_past(&mut order);
+            }
+        }
+        found.add(&order);
+        (found.cycles.len(), found.cut + order.cut)
+    };
+    assert_eq!(found(None), (0, 0));
+    for worker in (1..=14).chain([399, 400]) {
+        assert_eq!(found(Some(worker)), (1, 0), "{worker}");
+    }
 }

@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
-use deadheat_detect::{Hold, LockOrder, Resource, cycles};
+use deadheat_detect::{Cycles, Hold, LockOrder, Resource};
 use deadheat_model::{CyclePart, LockMode, ObjectId, ObjectKind, Operation, ThreadId, Wanted};
 use deadheat_wire::plan::{CyclePlace, Spot};
 use deadheat_wire::record::{self, CycleLink, Notice, Record};
@@ -32,6 +32,8 @@ const CACHE: usize = 256;
 struct State {
     /// Phase 1's events.
     order: Held<Option<LockOrder>>,
+    /// The cycles among the waits that it has forgotten.
+    past: Held<Option<Cycles>>,
     /// Places by (return address, frame pointer, stack pointer): the same three are the same stack.
     cache: Held<[((u64, u64, u64), u32); CACHE]>,
     /// What each place's number stands for: the stack's number, and the spot.
@@ -48,6 +50,7 @@ struct State {
 
 static STATE: Shared<State> = Shared(State {
     order: Held::new(None),
+    past: Held::new(None),
     cache: Held::new([((0, 0, 0), 0); CACHE]),
     places: Held::new(Vec::new()),
     numbers: Held::new(HashMap::with_hasher(FixedState)),
@@ -226,6 +229,7 @@ pub fn created(parent: ThreadId, child: ThreadId) {
 pub fn joined(thread: ThreadId, child: ThreadId) {
     if let Some(order) = &mut *STATE.order.borrow_mut() {
         order.joined(thread, child);
+        STATE.past.borrow_mut().get_or_insert_default().take_past(order);
     }
 }
 
@@ -242,7 +246,8 @@ pub fn finish() {
     let Some(order) = state.order.borrow_mut().take() else {
         return;
     };
-    let found = cycles(&order);
+    let mut found = state.past.borrow_mut().take().unwrap_or_default();
+    found.add(&order);
     for cycle in &found.cycles {
         let links = cycle.iter().map(|part| CycleLink {
             thread: part.thread,
