@@ -105,8 +105,16 @@ pub fn end_early() -> ! {
     // SAFETY: the process ends here.
     unsafe { held::abandon_borrows() };
     report::write(&Record::EndedEarly);
+    IS_EARLY.store(true, Release);
     finish(EndKind::Exit(0), None);
     crate::base::sys::exit_group(0)
+}
+
+static IS_EARLY: AtomicBool = AtomicBool::new(false);
+
+/// Whether the run is ending in [`end_early`].
+pub fn is_early() -> bool {
+    IS_EARLY.load(core::sync::atomic::Ordering::Acquire)
 }
 
 /// A child process, or a failed exec: the end is still to come.

@@ -13,8 +13,11 @@ pub fn record(how: EndKind, place: Option<Place>) {
     crate::detect::journal::settle_own();
     crate::intercept::mutex::process_ends();
     if matches!(how, EndKind::Exit(_)) && !crate::systematic::was_cut() {
-        crate::detect::misuse::process_ends();
-        crate::detect::hazards::process_ends();
+        // A program that was stopped could still have released its locks and joined its threads.
+        if !crate::os::ending::is_early() {
+            crate::detect::misuse::process_ends();
+            crate::detect::hazards::process_ends();
+        }
         crate::os::written_files::finish();
     }
     let s = scheduler();
