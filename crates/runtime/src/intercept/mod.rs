@@ -41,6 +41,7 @@ mod file_locks;
 mod files;
 pub mod fork;
 pub mod futex;
+mod kernel_aio;
 mod guard;
 mod heap;
 mod jumps;

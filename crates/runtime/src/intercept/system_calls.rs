@@ -2,14 +2,18 @@
 //! the library's function of the same name. All others go to the kernel.
 
 use super::{
-    children, clocks, closing, exec, exits, file_locks, files, fork, made, masks, poll, read_write,
+    children, clocks, closing, exec, exits, file_locks, files, fork, kernel_aio, made, masks, poll, read_write,
     signal_calls, signal_waits, sleep, sockets, timers,
 };
 use crate::base::frames::Frame;
 use crate::base::sys::sys;
 use crate::base::{not_modelled, processor};
+use crate::sched::running::me;
 use core::ffi::c_void;
 use libc::{c_char, c_int, c_long};
+
+/// `libc` lacks this number.
+const IO_PGETEVENTS: c_long = 333;
 
 /// The result, with `errno` set, of a call that is modelled.
 ///
@@ -111,8 +115,14 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 crate::os::inside::unseen_code();
                 return None;
             }
+            libc::SYS_io_submit => kernel_aio::submit(me()?, a, b, c),
+            libc::SYS_io_getevents => kernel_aio::get_events(me()?, arguments),
+            // Its last argument points to a signal mask and its size.
+            IO_PGETEVENTS if (f as *const usize).as_ref().is_none_or(|mask| *mask == 0) => {
+                kernel_aio::get_events(me()?, arguments)
+            }
             libc::SYS_arch_prctl => {
-                if crate::sched::running::me().is_some() {
+                if me().is_some() {
                     super::segments::refuse_gs(fd);
                 }
                 return None;
