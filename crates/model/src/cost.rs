@@ -60,7 +60,7 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 22] = [
+        let terms: [(u64, [u64; 2]); 23] = [
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
             (self.needs_restart.into(), [6_000_000 + 200 * self.sites; 2]),
@@ -78,6 +78,8 @@ impl Counts {
             (work.slow_checks, [3, 45]),
             (work.watched_accesses, [200, 200]),
             (work.range_bytes / 16, [1, 3]),
+            // This estimates the checks of short ranges. Unoptimised code has many, and they stand for its other instructions.
+            (work.slow_checks.min(work.range_bytes / 16), [0, 100]),
             (work.transfers, [2_000, 2_000]),
             (work.read_bytes, [60, 60]),
             (self.rare.traps, [40_000, 40_000]),
