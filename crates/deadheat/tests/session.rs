@@ -203,6 +203,7 @@ fn an_exploration_reports_all_statistics_and_uses_the_oracle() {
         "plain_seconds",
         "detecting_seconds",
         "confirming_seconds",
+        "proving_seconds",
         "first_failure",
     ] {
         assert!(merged["stats"][key].as_f64() > Some(0.0), "{key}: {merged}");

@@ -35,6 +35,7 @@ impl Stats {
             detecting_seconds,
             confirming_seconds,
             exploring_seconds,
+            proving_seconds,
             plain_runs,
             plain_failures,
             first_failure,
@@ -68,6 +69,7 @@ impl Stats {
         self.detecting_seconds += detecting_seconds;
         self.confirming_seconds += confirming_seconds;
         self.exploring_seconds += exploring_seconds;
+        self.proving_seconds += proving_seconds;
         self.plain_runs += plain_runs;
         self.plain_failures += plain_failures;
         self.harmless.extend(harmless);

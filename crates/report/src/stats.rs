@@ -83,6 +83,9 @@ pub struct Stats {
     /// Of these, the seconds of the runs that look for atomicity and order violations.
     #[serde(default)]
     pub exploring_seconds: f64,
+    /// Seconds spent on proving, explaining and minimising findings, which a suite's price leaves out. Tries that prove nothing do not count.
+    #[serde(default)]
+    pub proving_seconds: f64,
     /// Runs without deadheat, where more than one was asked for.
     #[serde(default)]
     pub plain_runs: u32,

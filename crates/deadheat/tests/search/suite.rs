@@ -133,6 +133,7 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
     assert_eq!((&stats["checked"], &stats["complete"]), (&true.into(), &false.into()));
     let [seconds, spent] = ["seconds", "spent_seconds"].map(|key| price[key].as_f64().unwrap());
     assert!(spent <= seconds && spent > seconds / 2.0, "{price}");
+    assert_eq!(stats["proving_seconds"], 0.0);
 
     let (_, stored) = place.run(&["report"]);
     assert_eq!(stored.matches("\nchecked: ").count(), TESTS, "{stored}");

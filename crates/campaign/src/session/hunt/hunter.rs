@@ -42,6 +42,7 @@ pub(super) struct Times {
     pub baseline: Duration,
     pub detecting: Duration,
     pub random: Duration,
+    pub proving: Duration,
 }
 
 /// See the module.
@@ -238,8 +239,20 @@ impl<'a> Hunter<'a> {
         *scope != Scope::Whole || run.end == RunEnd::Stopped || run.is_costly()
     }
 
+    /// Does work that belongs to proofs, and notes its time.
+    fn as_proof<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let (before, begun) = (self.times.proving, Instant::now());
+        let result = work(self);
+        self.times.proving = before + begun.elapsed();
+        result
+    }
+
     /// Proves the races and failures that runs have shown.
     fn prove(&mut self) -> Flow {
+        self.as_proof(Self::prove_new)
+    }
+
+    fn prove_new(&mut self) -> Flow {
         while self.subject.directs() {
             let Findings {
                 phase, races, failures, ..
@@ -285,7 +298,7 @@ impl<'a> Hunter<'a> {
         if searches && !is_probe && self.subject.baseline.is_bounded() {
             self.try_long_waits()?;
         }
-        self.examine_stalls()?;
+        self.as_proof(Self::examine_stalls)?;
         self.search_beginning()?;
         if is_probe || is_stopped(self) && self.subject.baseline.is_bounded() && !self.has_tried_beginning {
             self.go_on(false, "detecting")?;
@@ -427,7 +440,7 @@ impl<'a> Hunter<'a> {
 
     /// Does the planner's next batch. Returns false if there is none.
     fn take_turn(&mut self) -> Result<bool, Halt> {
-        self.examine_stalls()?;
+        self.as_proof(Self::examine_stalls)?;
         self.go_on(false, "confirming")?;
         self.ends_at_known_finding();
         let mut found = self.findings.found(&self.subject);
@@ -445,18 +458,25 @@ impl<'a> Hunter<'a> {
         }
         let is_due = (self.planner.has_begun() || self.purse.is_closed()) && self.planner.proofs(&found).is_none();
         if is_due && self.subject.directs() && self.findings.needs_minimising() {
-            if self.scope != Scope::Beginning {
-                self.baseline(false)?;
-            }
-            self.findings.minimise(&self.subject, allowance, false);
-            return self.prove().map(|()| true);
+            return self.as_proof(|hunter| hunter.minimise(allowance)).map(|()| true);
         }
         let Some(batch) = self.planner.next(&found, &mut self.purse).filter(|_| !self.is_late()) else {
             return Ok(false);
         };
-        let results = self.execute(&batch)?;
+        let results = match batch.is_proof {
+            true => self.as_proof(|hunter| hunter.execute(&batch))?,
+            false => self.execute(&batch)?,
+        };
         self.planner.apply(&batch, &results, &mut self.purse);
         self.follow_up(&batch, &results).map(|()| true)
+    }
+
+    fn minimise(&mut self, allowance: Allowance) -> Flow {
+        if self.scope != Scope::Beginning {
+            self.baseline(false)?;
+        }
+        self.findings.minimise(&self.subject, allowance, false);
+        self.prove()
     }
 
     /// Runs beyond a complete search leave time for the report.

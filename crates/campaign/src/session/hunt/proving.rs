@@ -21,6 +21,7 @@ use deadheat_planner::{Allowance, Batch, Item, Observation, OpenGroup, RunEnd};
 use deadheat_report::notice::Limit;
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Instant;
 
 /// The ranked candidates with their cases.
 #[derive(Default)]
@@ -185,6 +186,13 @@ impl Trials {
 }
 
 impl Taken {
+    fn has_proof(&self) -> bool {
+        match self {
+            Taken::Cycle(case) => case.shown.is_some(),
+            Taken::Pairs(cases) => cases.iter().any(|case| case.shown.is_some()),
+        }
+    }
+
     /// Makes directed runs until the cases have had `until` tries.
     fn advance(&mut self, judge: Judge<'_>, until: u32, stop: &dyn Fn() -> bool) -> Result<(), RunError> {
         // The limit may have fallen since the last round.
@@ -358,7 +366,7 @@ impl Races {
                     ..judge.rules.clone()
                 };
                 let (mut taken, account) = (trials.take(group), Account::with_limit(batch.limit));
-                let executor = judge.executor.charging(&account);
+                let (executor, begun) = (judge.executor.charging(&account), Instant::now());
                 let result = taken.advance(
                     Judge {
                         executor,
@@ -368,10 +376,13 @@ impl Races {
                     until,
                     &stop,
                 );
-                (group, taken, result, account.spent())
+                (group, taken, result, account.spent(), begun.elapsed())
             });
         let mut results = Vec::new();
-        for (group, taken, result, cost) in done {
+        for (group, taken, result, cost, time) in done {
+            if batch.is_proof && !taken.has_proof() {
+                self.failed_tries += time;
+            }
             trials.put_back(group, taken);
             let mut observation = Observation {
                 cost,

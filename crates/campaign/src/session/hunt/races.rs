@@ -15,6 +15,7 @@ use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::Verdict;
 use deadheat_planner::{Allowance, Cost, Effort, Scope};
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
 /// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
 const DIRECTED_PER_BATCH: usize = 4;
@@ -36,6 +37,8 @@ pub(super) struct Races {
     attempts: HashSet<(String, bool)>,
     /// Whether [`Races::try_library_pairs`] has stood in for the first tries of those.
     pub has_tried_library_pairs: bool,
+    /// The time of the directed runs that were meant as proofs and proved nothing.
+    pub failed_tries: Duration,
     /// The revision of the candidates at the last such attempt.
     revision: u32,
 }

@@ -16,6 +16,7 @@ use crate::session::collector::Collector;
 use crate::store::Store;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Host, Program, Stage, StageOptions};
+use deadheat_model::Verdict;
 use deadheat_planner::{Cost, Purse, Settings};
 use deadheat_report::{Notice, Trouble};
 use std::collections::HashSet;
@@ -188,7 +189,17 @@ fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> 
         purse,
         ..
     } = hunter;
+    let (concluding, failed_tries) = (Instant::now(), findings.races.failed_tries);
     let (mut hunt, phase) = findings.conclude(&mut subject, &search)?;
+    if hunt
+        .report
+        .findings
+        .iter()
+        .any(|found| found.verdict >= Verdict::Timing)
+    {
+        let proving = (times.proving + concluding.elapsed()).saturating_sub(failed_tries);
+        hunt.report.stats.proving_seconds = proving.as_secs_f64();
+    }
     let (stats, stage, input) = (&mut hunt.report.stats, &subject.stage, subject.input);
     // A suite measures each of its tests by itself, also those that need no hunt.
     if subject.options.measures_concurrency && !subject.deadlines.is_in_suite {
