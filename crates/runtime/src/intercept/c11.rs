@@ -44,12 +44,10 @@ interpose! {
             _ => -2,
         }
     }
-    fn mtx_lock(_t; lock: *mut c_void) -> c_int { status(mutex::pthread_mutex_lock(lock)) }
-    fn mtx_trylock(_t; lock: *mut c_void) -> c_int { status(mutex::pthread_mutex_trylock(lock)) }
-    fn mtx_timedlock(_t; lock: *mut c_void, until: *const timespec) -> c_int {
-        status(mutex::pthread_mutex_timedlock(lock, until))
+    fn mtx_trylock(t; lock: *mut c_void) -> c_int { status(mutex::try_lock(t, lock as u64)) }
+    fn mtx_timedlock(t; lock: *mut c_void, until: *const timespec) -> c_int {
+        status(mutex::timed(t, lock as u64, clock::absolute(until, libc::CLOCK_REALTIME)))
     }
-    fn mtx_unlock(_t; lock: *mut c_void) -> c_int { status(mutex::pthread_mutex_unlock(lock)) }
     fn cnd_wait(t; cond: *mut c_void, lock: *mut c_void) -> c_int {
         status(condition::wait_on(t, cond as u64, lock as u64, Some(NEVER)))
     }
@@ -64,6 +62,20 @@ interpose! {
         condition::signal(t, cond as u64, true);
         SUCCESS
     }
+}
+
+/// Locks a mutex. A call of `pthread_mutex_lock` from here would give all of the program's calls one place.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn mtx_lock(lock: *mut c_void) -> c_int {
+    // SAFETY: the caller's mutex.
+    status(unsafe { mutex::lock_from(lock, crate::base::frames::frame!()) })
+}
+
+/// Unlocks a mutex.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn mtx_unlock(lock: *mut c_void) -> c_int {
+    // SAFETY: the caller's mutex.
+    status(unsafe { mutex::unlock_from(lock, crate::base::frames::frame!()) })
 }
 
 /// Ends the calling thread.

@@ -3,7 +3,7 @@
 //! glibc's fields: lock at 0, count 4, owner 8, users 12, kind 16. The owner is a thread number plus one,
 //! or one of the two marks of a robust mutex whose owner died.
 
-pub use super::mutex_entry::{pthread_mutex_lock, pthread_mutex_unlock};
+pub use super::mutex_entry::pthread_mutex_lock;
 use super::{interpose, shared};
 use crate::base::frames::Frame;
 use crate::base::frames::frame;
@@ -239,7 +239,31 @@ pub fn abandon(t: &Thread) {
     }
 }
 
-unsafe fn timed(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
+/// Locks the mutex at `a` if that needs no wait.
+///
+/// # Safety
+/// The mutex is live.
+pub unsafe fn try_lock(t: &Thread, a: u64) -> c_int {
+    // SAFETY: the caller's mutex.
+    unsafe {
+        systematic::intends(t, Intent::Primitive(Primitive::TryLock));
+        crate::sched::search::reaches_try_lock(a);
+        point(acquire(a));
+        ceiling(a);
+        let kind = word(a + KIND).load(Relaxed);
+        if word(a).load(Relaxed) == 0 || (kind & 3 == RECURSIVE && word(a + OWNER).load(Relaxed) == own(t, kind)) {
+            return lock(t, a, 0, 1);
+        }
+        failed_try(t);
+        libc::EBUSY
+    }
+}
+
+/// Locks the mutex at `a` unless the deadline comes first. An invalid deadline is none.
+///
+/// # Safety
+/// The mutex is live.
+pub unsafe fn timed(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
     systematic::intends(t, Intent::Unmodelled);
     point(acquire(a));
     match deadline {
@@ -255,7 +279,16 @@ unsafe fn timed(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
 /// # Safety
 /// The caller's mutex; called as `pthread_mutex_lock`.
 pub unsafe extern "C" fn locks(mutex: *mut c_void) -> c_int {
-    let frame = frame!();
+    // SAFETY: the caller's mutex.
+    unsafe { lock_from(mutex, frame!()) }
+}
+
+/// Locks a mutex for the program's call with this frame.
+///
+/// # Safety
+/// The mutex is live.
+#[inline(always)]
+pub unsafe fn lock_from(mutex: *mut c_void, frame: Frame) -> c_int {
     // SAFETY: the caller's mutex.
     unsafe {
         if journal::lock(mutex as u64, &frame) {
@@ -290,11 +323,21 @@ unsafe fn takes(mutex: *mut c_void, pc: u64, frame: u64, stack: u64) -> c_int {
 /// The caller's mutex; called as `pthread_mutex_unlock`.
 pub unsafe extern "C" fn unlocks(mutex: *mut c_void) -> c_int {
     // SAFETY: the caller's mutex.
+    unsafe { unlock_from(mutex, frame!()) }
+}
+
+/// Unlocks a mutex for the program's call with this frame.
+///
+/// # Safety
+/// The mutex is live.
+#[inline(always)]
+pub unsafe fn unlock_from(mutex: *mut c_void, frame: Frame) -> c_int {
+    // SAFETY: the caller's mutex.
     unsafe {
         if journal::unlock(mutex as u64) {
             return 0;
         }
-        gives(mutex, frame!())
+        gives(mutex, frame)
     }
 }
 
@@ -323,17 +366,7 @@ interpose! {
         timed(t, mutex as u64, clock::absolute(until, id))
     }
     fn pthread_mutex_trylock(t; mutex: *mut c_void) -> c_int {
-        let a = mutex as u64;
-        systematic::intends(t, Intent::Primitive(Primitive::TryLock));
-        crate::sched::search::reaches_try_lock(mutex as u64);
-        point(acquire(a));
-        ceiling(a);
-        let kind = word(a + KIND).load(Relaxed);
-        if word(a).load(Relaxed) == 0 || (kind & 3 == RECURSIVE && word(a + OWNER).load(Relaxed) == own(t, kind)) {
-            return lock(t, a, 0, 1);
-        }
-        failed_try(t);
-        libc::EBUSY
+        try_lock(t, mutex as u64)
     }
     fn pthread_mutex_destroy(t; mutex: *mut c_void) -> c_int {
         let a = mutex as u64;

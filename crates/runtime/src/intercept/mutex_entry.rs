@@ -119,6 +119,4 @@ entry!(
 unsafe extern "C" {
     /// Takes a mutex.
     pub fn pthread_mutex_lock(mutex: *mut c_void) -> c_int;
-    /// Gives a mutex back.
-    pub fn pthread_mutex_unlock(mutex: *mut c_void) -> c_int;
 }
