@@ -68,6 +68,18 @@ pub(crate) struct Thread {
     pub unfenced: Clocks,
     /// Addresses of tentative lock words held, oldest first.
     pub tentative: crate::lock_word::Tentative,
+    pub has_ended: bool,
+}
+
+/// What [`HappensBefore::acquire_all`] keeps, so that it visits an ended thread only once.
+#[derive(Default)]
+struct Census {
+    /// Each thread's own epoch at its last visit.
+    epochs: Clocks,
+    /// The threads that had not ended at that visit.
+    active: Vec<ThreadId>,
+    /// The number of threads that existed then.
+    counted: usize,
 }
 
 /// The clocks, locksets and contexts of one run.
@@ -95,6 +107,7 @@ pub struct HappensBefore {
     pub(crate) is_counting: bool,
     /// What threads had done when they were last in a prebuilt library.
     libraries: Release,
+    census: Census,
 }
 
 impl HappensBefore {
@@ -118,6 +131,7 @@ impl HappensBefore {
             histories: None,
             unseen: None,
             libraries: Release::default(),
+            census: Census::default(),
             is_counting: false,
         };
         hb.ensure(ThreadId::MAIN);
@@ -142,7 +156,7 @@ impl HappensBefore {
         self.ensure(thread);
         let t = &mut self.threads[thread.index()];
         (t.release_fence, t.fence_number) = (None, 0);
-        t.unfenced = Clocks::default();
+        (t.unfenced, t.has_ended) = (Clocks::default(), true);
         self.contexts.ended(thread);
         self.advance(thread, true);
     }
@@ -185,16 +199,18 @@ impl HappensBefore {
     /// it does next. More order than there is, never less.
     pub fn acquire_all(&mut self, thread: ThreadId) {
         self.ensure(thread);
-        let mut all = Clocks::default();
-        for (i, other) in self.threads.iter().enumerate() {
-            let id = ThreadId(i as u32);
-            all.hybrid.set(id, other.clocks.hybrid.get(id));
-            all.full.set(id, other.clocks.full.get(id));
+        let mut census = core::mem::take(&mut self.census);
+        census.active.extend((census.counted..self.threads.len()).map(|index| ThreadId(index as u32)));
+        census.counted = self.threads.len();
+        for &id in &census.active {
+            let own = &self.threads[id.index()].clocks;
+            census.epochs.hybrid.set(id, own.hybrid.get(id));
+            census.epochs.full.set(id, own.full.get(id));
         }
-        self.learn(thread, &all, None, true);
-        for i in 0..self.threads.len() {
-            self.advance(ThreadId(i as u32), true);
-        }
+        self.learn(thread, &census.epochs, None, true);
+        census.active.retain(|id| *id == thread || !self.threads[id.index()].has_ended);
+        census.active.iter().for_each(|id| self.advance(*id, true));
+        self.census = census;
     }
 
     /// The thread executed code that may have acquired from and released to any location.
@@ -563,5 +579,24 @@ mod tests {
         assert!(hb.fully_ordered(b, a, done) && hb.ordered(b, a, done));
         let next = hb.full_epoch(a);
         assert!(!hb.fully_ordered(b, a, next) && !hb.fully_ordered(a, b, hb.full_epoch(b)));
+    }
+
+    #[test]
+    fn acquiring_everything_covers_ended_threads_without_visiting_them_again() {
+        let (late, mut hb, mut last_epochs) = (ThreadId(1), HappensBefore::new(Keep::Both), Vec::new());
+        hb.created(ThreadId::MAIN, late);
+        for thread in (2..300).map(ThreadId) {
+            hb.created(ThreadId::MAIN, thread);
+            hb.acquire_all(ThreadId::MAIN);
+            hb.release_edge(thread, 7);
+            last_epochs.push((thread, hb.full_epoch(thread)));
+            assert!(!hb.fully_ordered(ThreadId::MAIN, thread, hb.full_epoch(thread)));
+            hb.ended(thread);
+        }
+        hb.acquire_all(late);
+        assert_eq!(hb.census.active, [ThreadId::MAIN, late]);
+        for (thread, epoch) in last_epochs {
+            assert!(hb.fully_ordered(late, thread, epoch) && hb.ordered(late, thread, epoch));
+        }
     }
 }
