@@ -71,7 +71,11 @@ fn depth(stats: &Stats) -> (&'static str, String, Option<String>) {
         (true, effort) => {
             let step =
                 further("use `--effort thorough`").filter(|_| effort == Some(Effort::Normal) && stats.schedules > 1);
-            ("complete", format!(" and finished its search after {schedules}"), step)
+            let depth = match stats.schedules {
+                0 => " and finished its search".into(),
+                _ => format!(" and finished its search after {schedules}"),
+            };
+            ("complete", depth, step)
         }
         (false, _) if stats.checked => (
             "checked",
