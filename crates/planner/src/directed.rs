@@ -34,14 +34,15 @@ impl Directed {
         self.settings.tries(unproven, self.allowance(found))
     }
 
-    /// The tries that belong to proofs.
-    pub fn proofs(&self, context: &Context<'_>) -> Vec<Item> {
+    /// The tries that belong to proofs. With `only_proven`, no further race is attempted.
+    pub fn proofs(&self, context: &Context<'_>, only_proven: bool) -> Vec<Item> {
         // Beside unseen code, only a meeting proves an unordered race. Such races share the runs of one allowance.
         let needs_meeting = |group: &OpenGroup| group.is_unordered && !group.is_proven && !group.is_shared;
         let count = context.found.open.iter().filter(|group| needs_meeting(group)).count() as u32;
         let shared = |max: u32| context.allowance.at_most(max.saturating_mul(count)) / count;
         self.batch(context, |group, max| match group {
             OpenGroup { is_leading: true, .. } => max,
+            _ if only_proven => 0,
             _ if needs_meeting(group) => shared(max).max(PROOF_TRIES).min(max),
             OpenGroup {
                 is_urgent: true,

@@ -67,6 +67,8 @@ pub struct Batch {
     pub limit: Option<Cost>,
     /// They belong to proofs, so the purse does not pay for them.
     pub is_proof: bool,
+    /// They cannot change the test's status, so the purse does pay for those that prove nothing.
+    pub is_optional: bool,
 }
 
 /// How far a hunt has come.
@@ -386,7 +388,7 @@ impl Planner {
 
     /// The next batch; none when nothing is left or the purse is closed. The results of the last one must have been applied.
     pub fn next(&mut self, found: &Found, purse: &mut Purse) -> Option<Batch> {
-        if let Some(proofs) = self.proofs(found).filter(|_| self.has_begun()) {
+        if let Some(proofs) = self.proofs(found, purse).filter(|_| self.has_begun()) {
             return Some(proofs);
         }
         self.directed.tries_singly = purse.left().is_some();
@@ -408,7 +410,7 @@ impl Planner {
             .counts
             .cost(!matches!(kind, Kind::Directed | Kind::Accesses | Kind::Random));
         if !purse.affords(lane.spent.checked_div(lane.items.into()).unwrap_or(usual)) {
-            return self.proofs(found);
+            return self.proofs(found, purse);
         }
         // With a limit, each run may have all that is left, so they are made one by one. Otherwise turns grow, which keeps many workers busy.
         self.turn = kind;
@@ -420,22 +422,31 @@ impl Planner {
             items: lane.queue.drain(..size).collect(),
             limit: purse.left(),
             is_proof: false,
+            is_optional: false,
         })
     }
 
     /// The directed runs that belong to proofs, if any are due.
-    pub fn proofs(&self, found: &Found) -> Option<Batch> {
+    pub fn proofs(&self, found: &Found, purse: &Purse) -> Option<Batch> {
         let is_due = self.scope == Scope::Whole && !found.open.is_empty();
-        let items = is_due.then(|| self.directed.proofs(&self.context(Kind::Directed, found)))?;
+        let left = purse.left().filter(|_| found.has_failing_race);
+        let context = is_due.then(|| self.context(Kind::Directed, found))?;
+        let mut items = self.directed.proofs(&context, left == Some(0));
+        // The purse can refuse only the next batch.
+        items.truncate(if left.is_some() { 1 } else { items.len() });
         (!items.is_empty()).then_some(Batch {
             items,
             limit: None,
             is_proof: true,
+            is_optional: left.is_some(),
         })
     }
 
     /// Takes in the results of the first items of a batch, and pays for them.
     pub fn apply(&mut self, batch: &Batch, results: &[Observation], purse: &mut Purse) {
+        if batch.is_optional {
+            purse.pay(results.iter().map(|result| result.cost).sum());
+        }
         for (item, result) in batch.items.iter().zip(results).filter(|_| !batch.is_proof) {
             purse.pay_for(result);
             if result.run.end == RunEnd::Cut {

@@ -87,6 +87,8 @@ pub struct Found {
     pub proof_cost: Cost,
     /// A run has had a race, a misuse or a failure.
     pub has_finding: bool,
+    /// A proven race fails the test, whatever else is found.
+    pub has_failing_race: bool,
     /// A race is known to cause a failure.
     pub has_harmful_race: bool,
     /// A failure without stale reads is proven.

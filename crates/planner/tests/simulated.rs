@@ -349,3 +349,43 @@ fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
     assert_eq!((progress.edges.edges, progress.untested), (2, 1));
     assert!(!progress.has_tested_all);
 }
+
+/// The candidates, of 50 that never meet, that get tries when each costs a tenth of the share.
+fn tried_in_vain(has_failing_race: bool) -> usize {
+    let settings = Settings {
+        tries: 20,
+        ..Settings::default()
+    };
+    let first = short(1).run(Scope::Whole, &[]).run;
+    let traits = Traits::default();
+    let mut planner = Planner::new(&settings, Reach::Candidates, traits, (Scope::Whole, &first), None);
+    let group = OpenGroup {
+        is_urgent: true,
+        ..OpenGroup::default()
+    };
+    let mut found = Found {
+        open: vec![group; 50],
+        has_failing_race,
+        ..Found::default()
+    };
+    let mut purse = Purse::new(Some(PER_TEST));
+    while let Some(batch) = planner.proofs(&found, &purse) {
+        let results = Vec::from_iter(batch.items.iter().map(|item| {
+            let Item::Try { group, until, .. } = item else {
+                panic!("{item:?} is no try");
+            };
+            found.open[*group].tries = *until;
+            Observation {
+                cost: PER_TEST / 10,
+                ..Observation::default()
+            }
+        }));
+        planner.apply(&batch, &results, &mut purse);
+    }
+    found.open.iter().filter(|group| group.tries > 0).count()
+}
+
+#[test]
+fn once_a_race_fails_the_test_its_share_limits_the_tries_that_prove_nothing() {
+    assert_eq!((tried_in_vain(false), tried_in_vain(true)), (50, 10));
+}

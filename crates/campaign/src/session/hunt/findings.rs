@@ -90,6 +90,9 @@ impl Findings {
                 || !self.weak.races.is_empty()
                 || proofs().next().is_some()
                 || candidates.iter().any(|candidate| candidate.precise),
+            has_failing_race: subject.options.baseline.is_none()
+                && subject.options.fails_on <= Verdict::Real
+                && proofs().next().is_some(),
             has_harmful_race: self.had_harmful_race || trials.cases.iter().any(|case| case.harm.is_some()),
             has_failure: !failures.proven.is_empty(),
             stale_failure_on_x86: self.weak.bad.as_ref().map(|bad| weak::is_on_x86(&bad.shown.run)),

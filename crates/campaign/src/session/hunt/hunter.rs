@@ -456,7 +456,8 @@ impl<'a> Hunter<'a> {
         if races.rank(&self.subject, phase, hand_offs, has_warnings, allowance) {
             found = self.findings.found(&self.subject);
         }
-        let is_due = (self.planner.has_begun() || self.purse.is_closed()) && self.planner.proofs(&found).is_none();
+        let has_proofs = self.planner.proofs(&found, &self.purse).is_some();
+        let is_due = (self.planner.has_begun() || self.purse.is_closed()) && !has_proofs;
         if is_due && self.subject.directs() && self.findings.needs_minimising() {
             return self.as_proof(|hunter| hunter.minimise(allowance)).map(|()| true);
         }
@@ -495,6 +496,7 @@ impl<'a> Hunter<'a> {
             items: vec![item],
             limit: self.purse.left(),
             is_proof: false,
+            is_optional: false,
         };
         let results = self.execute(&batch)?;
         results.iter().for_each(|result| self.purse.pay_for(result));
@@ -579,6 +581,7 @@ impl<'a> Hunter<'a> {
                 items: search.next(&context),
                 limit: None,
                 is_proof: true,
+                is_optional: false,
             };
             if batch.items.is_empty() {
                 return Ok(());

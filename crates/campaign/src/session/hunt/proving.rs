@@ -380,12 +380,13 @@ impl Races {
             });
         let mut results = Vec::new();
         for (group, taken, result, cost, time) in done {
-            if batch.is_proof && !taken.has_proof() {
+            let has_proof = batch.is_proof && taken.has_proof();
+            if batch.is_proof && !has_proof {
                 self.failed_tries += time;
             }
             trials.put_back(group, taken);
             let mut observation = Observation {
-                cost,
+                cost: if has_proof { 0 } else { cost },
                 ..Observation::default()
             };
             match result {
