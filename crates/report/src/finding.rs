@@ -9,7 +9,7 @@ pub use crate::text::value;
 pub use crate::thread::{Lock, Place, Thread, Waiting};
 pub use crate::trace::{Event, Story, Swap, Window};
 
-use crate::frame::place;
+use crate::frame::{normal, place};
 use crate::interval::Interval;
 use crate::schema;
 use crate::task::Task;
@@ -443,6 +443,10 @@ impl Finding {
 impl Access {
     /// `file:line:column`.
     pub fn place(&self) -> String {
+        // Such a path starts in a build directory, where the reader is not.
+        if self.file.starts_with("../") && !self.directory.is_empty() {
+            return place(&normal(&format!("{}/{}", self.directory, self.file)), self.line, self.column);
+        }
         place(&self.file, self.line, self.column)
     }
 }

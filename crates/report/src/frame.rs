@@ -136,6 +136,23 @@ pub fn own(stack: &[Frame]) -> Option<&Frame> {
     user_frame(stack)
 }
 
+/// A path without steps back: `/usr/lib/gcc/../../include` is `/usr/include`.
+pub(crate) fn normal(path: &str) -> String {
+    if !path.contains("/../") {
+        return path.into();
+    }
+    let mut parts: Vec<&str> = Vec::new();
+    for part in path.split('/') {
+        match (part, parts.last()) {
+            ("..", Some(last)) if !last.is_empty() && *last != ".." => {
+                parts.pop();
+            }
+            _ => parts.push(part),
+        }
+    }
+    parts.join("/")
+}
+
 pub(crate) fn place(file: &str, line: u32, column: u32) -> String {
     match (file, line, column) {
         ("", ..) => String::new(),

@@ -334,6 +334,9 @@ pub(crate) fn for_terminal(notices: &[Notice], verbose: bool) -> Vec<String> {
                 failure(harm)
             )
         }
+        Notice::Run(run) if run.token.len() > MAX_TOKEN && !verbose => {
+            format!("{}; --verbose gives its replay command", run.oddity)
+        }
         _ => notice.to_string(),
     };
     let mut notes: Vec<String> = shown.map(text).collect();
@@ -655,5 +658,24 @@ impl fmt::Display for Limit {
                 write!(f, "misuses of synchronisation: {dropped} dropped")
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_replay_token_is_printed_only_on_request() {
+        let note = |length: usize, verbose: bool| {
+            let run = OddRun {
+                oddity: Oddity::Output("the output differs".into()),
+                token: "x".repeat(length),
+                command: "./test".into(),
+            };
+            for_terminal(&[Notice::Run(run.into())], verbose).concat()
+        };
+        assert!(note(5000, false).ends_with("the output differs; --verbose gives its replay command"));
+        assert!(note(5000, true).len() > 5000 && note(3, false).ends_with("deadheat replay xxx -- ./test"));
     }
 }

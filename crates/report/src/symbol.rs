@@ -14,6 +14,7 @@ mod types;
 mod variables;
 
 use crate::finding::{Frame, SourceName};
+use crate::frame::normal;
 use addr2line::Loader;
 use imports::Imports;
 use object::{Object, ObjectSegment};
@@ -310,21 +311,4 @@ fn plain_string(name: &str) -> String {
         return name.into();
     }
     name.replace(WHOLE, "std::string").replace(CLOSE, "std::string")
-}
-
-/// A path without steps back: `/usr/lib/gcc/../../include` is `/usr/include`.
-fn normal(path: &str) -> String {
-    if !path.contains("/../") {
-        return path.into();
-    }
-    let mut parts: Vec<&str> = Vec::new();
-    for part in path.split('/') {
-        match (part, parts.last()) {
-            ("..", Some(last)) if !last.is_empty() && *last != ".." => {
-                parts.pop();
-            }
-            _ => parts.push(part),
-        }
-    }
-    parts.join("/")
 }

@@ -111,4 +111,6 @@ fn an_empty_or_uninstrumented_suite_is_an_error() {
         report.status == 3 && !report.is_complete() && report.stderr.contains("no tests"),
         "{report:#?}"
     );
+    let (_, printed) = project.0.run(&["test", "build"]);
+    assert!(printed.contains("incomplete: deadheat tested nothing."), "{printed}");
 }

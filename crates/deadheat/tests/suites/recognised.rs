@@ -41,6 +41,7 @@ fn assert_found_and_fixed(project: &Project) {
     assert_eq!(verify(&["--no-build"]).0, 1);
     let (status, printed) = verify(&[]);
     assert!(status == 0 && printed.contains("not reproduced"), "{printed}");
+    assert!(!printed.contains(" at ../"), "{printed}");
     assert_eq!(project.0.run(&["test"]).0, 0);
 }
 

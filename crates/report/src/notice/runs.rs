@@ -28,7 +28,13 @@ pub enum Oddity {
 
 impl fmt::Display for OddRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.oddity {
+        write!(f, "{}: deadheat replay {} -- {}", self.oddity, self.token, self.command)
+    }
+}
+
+impl fmt::Display for Oddity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
             Oddity::UnprovenFailure(harm) => write!(
                 f,
                 "a run failed ({}), but it was not proven that its schedule is the cause",
@@ -43,7 +49,6 @@ impl fmt::Display for OddRun {
                 f,
                 "a script judges this program's output or exit status, which was not checked. In one run, {difference}"
             ),
-        }?;
-        write!(f, ": deadheat replay {} -- {}", self.token, self.command)
+        }
     }
 }

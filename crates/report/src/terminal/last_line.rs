@@ -23,7 +23,10 @@ pub fn of(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
             .iter()
             .filter(|finding| finding.verdict >= Verdict::Real),
     );
+    let has_failed_early = stats.runs == 0 && stats.remaining.contains(&Remaining::Error) && report.findings.is_empty();
+    let depth = if has_failed_early { String::new() } else { depth };
     let found = match (proven.len(), stats.baseline.is_some()) {
+        _ if has_failed_early => "tested nothing".into(),
         (0, _) if report.count_observed() > 0 => "observed races that it could not prove".into(),
         (0, false) => "found no bug".into(),
         (0, true) => "found no new bug".into(),
