@@ -27,7 +27,7 @@ check:
 	$(XTASK) deps
 	$(XTASK) test --quick
 
-# Lint, every test, and a cross-section of the cases, with the build that we ship.
+# Lint, every test, and every case, with the build that we ship.
 test:
 	$(XTASK) deps --tests
 	$(XTASK) test

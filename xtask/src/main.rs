@@ -44,8 +44,8 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "test",
-        "[--quick] [--no-cases] [--filter S] [-j N]: builds ./dist, lints, and runs the Rust tests and a cross-section of \
-         the cases against that build",
+        "[--quick] [--no-cases] [--filter S] [-j N]: builds ./dist, lints, and runs the Rust tests and every \
+         case against that build",
         CHECKS,
     ),
     (
@@ -69,7 +69,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "cases",
-        "[--smoke|--cross-section|--sample|--full] [--restricted] [--opaque] [--clang NAME] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        "[--smoke|--cross-section|--varied|--sample|--full] [--restricted] [--opaque] [--clang NAME] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
         CHECKS,
     ),
     (

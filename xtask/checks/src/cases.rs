@@ -4,7 +4,8 @@
 //! By default every case runs once, with one seed: at -O1 or, for a third that is fixed by the hash of the name, at -O0
 //! or -O2. `--smoke` runs one case of each expectation and stage, and `--cross-section` one of each in every
 //! folder, most of them as in a container. `--sample` runs those without the container, and `--restricted` any choice in it.
-//! A part of the cross-section runs with `DEADHEAT_IN_PLACE=check`. `--full` runs every level with seeds 0 to 8.
+//! A part of the cross-section runs with `DEADHEAT_IN_PLACE=check`. `--varied` runs the cross-section in that way, and all other
+//! cases in the default way. `--full` runs every level with seeds 0 to 8.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;
@@ -121,8 +122,9 @@ mod tests {
     fn the_repositorys_cases_parse() {
         let cases = read_all(&layout::root().join("cases")).unwrap();
         assert!(cases.len() >= 90);
-        let cross_section = Options::parse(&["--cross-section".into()]).unwrap();
-        let jobs = selection::jobs(&cases, &cross_section);
+        let varied = Options::parse(&["--varied".into()]).unwrap();
+        let jobs = selection::jobs(&cases, &varied);
+        assert!(cases.iter().all(|case| jobs.iter().any(|job| job.case.name == case.name)));
         assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);
         for is_restricted in [false, true] {
             assert!(jobs.iter().filter(|job| job.checks_in_place && job.restricted == is_restricted).count() >= 5);

@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the installation that we ship, lint, every Rust test and a cross-section of the cases.
+//! `cargo xtask test`: the installation that we ship, lint, every Rust test and every case.
 //!
 //! There are two builds, side by side: the installation, exactly as `make` builds it, and the test programs. Each test then
 //! runs in a process of its own, in one queue with the cases. `--quick` is for `make check`: it installs the debug build of
@@ -125,7 +125,7 @@ fn case_tasks<'a>(options: &Options, cases: &'a [Case], tool: &'a Path) -> Resul
         (false, true) => vec![vec!["--smoke"]],
         (false, false) => {
             let with_oldest = OLDEST_CLANG_CASES.map(|case| vec!["--clang", OLDEST_CLANG, "--filter", case]);
-            [&[vec!["--cross-section"]], &with_oldest[..]].concat()
+            [&[vec!["--varied"]], &with_oldest[..]].concat()
         }
     };
     let mut tasks = Vec::new();

@@ -14,6 +14,8 @@ pub struct Options {
     pub smoke: bool,
     /// Only a few cases of each folder.
     pub cross_section: bool,
+    /// Every case, and those of the cross-section in its way.
+    pub varied: bool,
     /// Only the cases that the cross-section runs in a container.
     pub sample: bool,
     /// Everything runs in a container.
@@ -96,6 +98,7 @@ impl Options {
             full: false,
             smoke: false,
             cross_section: false,
+            varied: false,
             sample: false,
             restricted: false,
             opaque: false,
@@ -119,6 +122,7 @@ impl Options {
                 "--full" => options.full = true,
                 "--smoke" => options.smoke = true,
                 "--cross-section" => options.cross_section = true,
+                "--varied" => options.varied = true,
                 "--sample" => (options.cross_section, options.sample) = (true, true),
                 "--restricted" => options.restricted = true,
                 "--opaque" => options.opaque = true,
@@ -157,15 +161,19 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
     let is_skipped = |case: &Case| options.skip.as_ref().is_some_and(|text| case.name.contains(text));
     let mut wanted: Vec<&Case> = cases.iter().filter(|c| c.name.contains(&options.filter) && !is_skipped(c)).collect();
+    let section = match options.cross_section || options.varied {
+        true => cross_section(&wanted),
+        false => Vec::new(),
+    };
     if options.cross_section {
-        wanted = cross_section(&wanted);
+        wanted.clone_from(&section);
     }
     if options.smoke {
         wanted.sort_by_key(|case| SLOW.contains(&case.name.as_str()));
     }
     let mut kinds = Vec::new();
     for case in wanted {
-        let sampled = is_sampled(case);
+        let (sampled, is_in_section) = (is_sampled(case), section.iter().any(|other| other.name == case.name));
         let kind = (&case.expect, &case.stages);
         if options.smoke && kinds.contains(&kind) || options.sample && !sampled {
             continue;
@@ -182,8 +190,8 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                     level,
                     frontend: None,
                     seeds: options.seeds(case),
-                    checks_in_place: options.cross_section && (1..=2).contains(&(name_hash(case) % 5)),
-                    restricted: options.restricted || options.cross_section && sampled && !options.sample,
+                    checks_in_place: is_in_section && (1..=2).contains(&(name_hash(case) % 5)),
+                    restricted: options.restricted || is_in_section && sampled && !options.sample,
                     opaque: options.opaque,
                     clang: options.clang.clone(),
                 };
