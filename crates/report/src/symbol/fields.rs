@@ -39,7 +39,10 @@ pub(super) fn own_member(candidates: &[Candidate], function: &str, line: &str) -
     let is_own = |name: &&SourceName| {
         name.name.split_once('.').is_some_and(|(class, member)| {
             let is_named = words(member).all(|word| words(line).any(|own| own == word));
-            is_named && scope.split("::").any(|part| part == class)
+            let is_used = words(member)
+                .last()
+                .is_some_and(|last| uses(line, last).next().is_some());
+            is_named && is_used && scope.split("::").any(|part| part == class)
         })
     };
     let mut own = candidates.iter().map(|candidate| &candidate.name).filter(is_own);
@@ -69,10 +72,15 @@ pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option
 
 /// Whether a line has `.member` or `->member`, and does not only follow that as a pointer.
 fn selects(line: &str, member: &str) -> bool {
-    line.match_indices(member).any(|(at, _)| {
-        let (before, after) = (&line[..at], &line[at + member.len()..]);
+    uses(line, member).any(|before| before.ends_with('.') || before.ends_with("->"))
+}
+
+/// The text before each place where a line has this name and does not follow it as a pointer.
+fn uses<'a>(line: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
+    line.match_indices(name).filter_map(move |(at, _)| {
+        let after = &line[at + name.len()..];
         let goes_on = after.starts_with("->") || after.starts_with(|c: char| c.is_alphanumeric() || c == '_');
-        (before.ends_with('.') || before.ends_with("->")) && !goes_on
+        (!goes_on).then(|| &line[..at])
     })
 }
 
@@ -178,6 +186,24 @@ fn member_types(unit: &Unit, structure: &Entry) -> Vec<UnitOffset> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn an_own_member_that_the_line_only_follows_is_not_the_accessed_field() {
+        let candidate = Candidate {
+            name: SourceName {
+                name: "Handler.m_priv".into(),
+                library_type: None,
+            },
+            is_exact: false,
+            is_part: true,
+            is_pointer: false,
+        };
+        let candidates = [candidate];
+        let is_named = |line| own_member(&candidates, "Handler::error()", line).is_some();
+        assert!(is_named("m_priv.reset();") && !is_named("m_priv->reported = true;"));
+    }
+
     #[test]
     fn a_variable_or_a_followed_pointer_is_no_selected_member() {
         let line = "priv->last = clock->inner->slots[at].state_word;";
