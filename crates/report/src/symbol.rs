@@ -169,11 +169,12 @@ impl Symboliser {
         }
         let mut line = |frame: &Frame| self.sources.lines(&frame.directory, &frame.file)?.get(frame.line as usize - 1).cloned();
         candidates.retain(|candidate| !(is_lock && candidate.is_pointer));
-        let mut lines = Vec::new();
+        let (mut lines, mut own_lines) = (Vec::new(), Vec::new());
         for stack in accesses {
             // A line that selects no member has its pointer from the caller. The callers of any other line speak of other objects.
-            for frame in crate::frame::user_frames(stack).into_iter().take(CALLERS) {
+            for (depth, frame) in crate::frame::user_frames(stack).into_iter().take(CALLERS).enumerate() {
                 let Some(line) = line(frame) else { continue };
+                own_lines.extend((depth == 0 || line.contains('&')).then(|| line.clone()));
                 if let Some(name) = fields::own_member(&candidates, &frame.function, &line) {
                     return Some(name);
                 }
@@ -184,6 +185,8 @@ impl Symboliser {
                 }
             }
         }
+        // A caller that names a pointer field passes its value, unless it takes an address.
+        candidates.retain(|candidate| !candidate.is_pointer || lines.is_empty() || candidate.is_named_in(&own_lines));
         fields::chosen(candidates, &lines)
     }
 

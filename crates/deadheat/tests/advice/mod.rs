@@ -132,6 +132,12 @@ fn fields_of_heap_blocks_are_named_and_a_missing_lock_is_tested() {
 }
 
 #[test]
+fn a_block_is_not_named_after_the_pointer_that_leads_to_it() {
+    let report = report!("followed_pointers.cpp");
+    assert_has(&report, &["on heap block of 40 bytes", "on field `Private.reported`"]);
+}
+
+#[test]
 fn the_last_line_leads_to_commands_that_find_the_store_of_a_suite() {
     let place = Place::new("advice-store");
     let built = place.build_with("cc", "race.c", include_str!("advice_names_callers_lock.c"), &["-O1"]);

@@ -28,6 +28,14 @@ pub(super) struct Candidate {
     pub is_pointer: bool,
 }
 
+impl Candidate {
+    /// Whether one of these lines has the name of the field, or of one that contains it.
+    pub fn is_named_in(&self, lines: &[String]) -> bool {
+        let (_, fields) = self.name.name.split_once('.').unwrap_or_default();
+        words(fields).any(|field| lines.iter().any(|line| words(line).any(|word| word == field)))
+    }
+}
+
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_')
         .filter(|word| word.starts_with(|c: char| !c.is_numeric()))
