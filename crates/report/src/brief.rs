@@ -217,7 +217,9 @@ fn location(mark: &Mark, finding: &Finding, here: &Path, sources: &mut Sources, 
         Some(frames[position + 1..].to_vec())
     });
     let callers = callers.into_iter().flatten().take(detail.names);
-    let lines = sources.lines(&frame.directory, &frame.file);
+    let lines = sources
+        .unedited(&frame.directory, &frame.file, &finding.source_hashes)
+        .ok();
     let source = lines.and_then(|lines| lines.get((frame.line as usize).checked_sub(1)?));
     Location {
         at: detail.cut(&at(frame)),

@@ -10,13 +10,13 @@ mod origin;
 mod statement;
 
 pub use crate::source::Sources;
+use crate::text::hash;
 pub use crate::finding::{Origin, Site};
 pub use origin::command;
 
 use crate::finding::{Access, Channel, Finding, Frame, Object};
 use crate::frame::user_frames;
 use deadheat_model::{FindingKind, Verdict};
-use statement::hash;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 

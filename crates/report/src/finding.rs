@@ -12,6 +12,7 @@ pub use crate::trace::{Event, Story, Swap, Window};
 use crate::frame::{normal, place};
 use crate::interval::Interval;
 use crate::schema;
+use crate::source::SourceHashes;
 use crate::task::Task;
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdict};
 use serde::{Deserialize, Serialize};
@@ -133,6 +134,9 @@ pub struct Finding {
     /// What `--baseline` matches besides `cause`. Absent in the warnings of a scan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
+    /// Opaque hashes of the files that its excerpts show, by their names. A report leaves out the lines of a file that has changed.
+    #[serde(default, skip_serializing_if = "SourceHashes::is_empty")]
+    pub source_hashes: SourceHashes,
 }
 
 /// What identifies an entry in another build. The keys are opaque hashes.
@@ -402,6 +406,7 @@ impl Finding {
             lock_remedy: None,
             cause: String::new(),
             origin: None,
+            source_hashes: SourceHashes::new(),
             fingerprint,
         }
     }

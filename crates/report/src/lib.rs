@@ -56,7 +56,7 @@ mod json;
 pub mod junit;
 pub mod location;
 mod markdown;
-mod marks;
+pub mod marks;
 mod merge;
 pub mod names;
 pub mod notice;

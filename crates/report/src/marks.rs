@@ -4,6 +4,7 @@ use crate::call::{Call, is_statement};
 use crate::finding::{Access, Event, Finding, Frame, Waiting};
 use crate::frame::{is_same_place, user_frame};
 use crate::location::synchronising_frame;
+use crate::source::Sources;
 use crate::task::{self, Task};
 use crate::text::who;
 use crate::weak::Operation;
@@ -11,7 +12,7 @@ use crate::{dependency, freed_block, words};
 use deadheat_model::{AccessKind, FindingKind, HarmKind};
 
 /// A statement and what happens there.
-pub struct Mark {
+pub(crate) struct Mark {
     pub frame: Frame,
     pub label: String,
     /// The thread that is there, if it is known.
@@ -23,8 +24,26 @@ pub struct Mark {
 #[derive(Default)]
 struct Marks(Vec<Mark>);
 
+/// Records the hashes of the files that a new finding's marks and trace are in.
+pub fn record_sources(finding: &mut Finding, sources: &mut Sources) {
+    let marks = of(finding);
+    let events = finding.story.iter().flat_map(|trace| &trace.events);
+    for frame in marks
+        .iter()
+        .map(|mark| &mark.frame)
+        .chain(events.flat_map(|event| &event.at))
+    {
+        if let Some(hash) = sources.hash(&frame.directory, &frame.file) {
+            finding
+                .source_hashes
+                .entry(frame.file.clone())
+                .or_insert_with(|| hash.into());
+        }
+    }
+}
+
 /// All marks of a finding.
-pub fn of(finding: &Finding) -> Vec<Mark> {
+pub(crate) fn of(finding: &Finding) -> Vec<Mark> {
     let mut marks = Marks::default();
     // Without a change of orderings, the accesses of a race say more than its stale reads.
     if finding

@@ -104,6 +104,6 @@ fn write_finding(out: &mut String, finding: &Finding, verbose: bool, sources: &m
     finding.scenario.iter().try_for_each(|own| scenario::write(out, own))?;
     let mut marks = marks::of(finding);
     marks.truncate(if verbose { usize::MAX } else { MAX_MARKS });
-    excerpt::write(out, &marks, sources)?;
+    excerpt::write(out, &marks, &finding.source_hashes, sources)?;
     Details { out, finding, verbose }.write()
 }

@@ -8,6 +8,17 @@ pub fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
+/// FNV-1a of the parts, as 16 hexadecimal digits.
+pub fn hash(parts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for part in parts {
+        for byte in part.as_ref().bytes().chain([0xff]) {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+    format!("{hash:016x}")
+}
+
 /// A thread in its lane.
 pub fn who(thread: u32) -> String {
     match thread {

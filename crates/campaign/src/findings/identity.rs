@@ -1,8 +1,8 @@
 //! Ties a finding to the program and input that showed it.
 
 use crate::program::input::Input;
-use deadheat_report::Finding;
 use deadheat_report::cause::{self, Origin, Sources};
+use deadheat_report::{Finding, marks};
 
 /// The key of a program and input that baselines compare.
 pub fn command(input: &Input) -> String {
@@ -21,4 +21,5 @@ pub fn locate(finding: &mut Finding, command: &str, sources: &mut Sources) {
     }
     finding.cause.clone_from(&origin.key);
     finding.origin = Some(origin);
+    marks::record_sources(finding, sources);
 }

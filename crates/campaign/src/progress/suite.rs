@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The time between two lines in a log.
 const LOG_INTERVAL: Duration = Duration::from_secs(25);
@@ -35,32 +35,24 @@ impl State {
         })
     }
 
+    /// The line fits beside the bar on a terminal of 80 columns. It leaves out the price's seconds, which are no estimate of time.
     fn line(&self) -> String {
-        self.line_with(self.price().map(|price| format!("{}, ", price.words())))
+        let spent = |price: Price| format!("{:.0} % of the price, ", 100.0 * price.spent_seconds / price.seconds);
+        let spent = self.price().map(spent).unwrap_or_default();
+        let tests = count(self.tests as u64, "test");
+        let findings = count(self.findings.len() as u64, "finding");
+        format!("{} of {tests} done, {spent}{findings}", self.done)
     }
 
     /// The line for a log. It names the running tests, since one of them may be why nothing else changes.
-    fn log_line(&self) -> String {
+    fn log_line(&self, elapsed: Duration) -> String {
         let running = deadheat_report::reading::printable(&self.running.join(", "));
         let label = if running.is_empty() { "" } else { "; running " };
-        format!("deadheat: {}{label}{running}\n", self.line())
-    }
-
-    /// The line that fits beside the bar on a terminal of 80 columns.
-    fn short_line(&self) -> String {
-        let percent = |price: Price| 100.0 * price.spent_seconds / price.seconds;
-        self.line_with(
-            self.price()
-                .map(|price| format!("{:.0} % of the price, ", percent(price))),
+        format!(
+            "deadheat: after {} s, {}{label}{running}\n",
+            elapsed.as_secs(),
+            self.line()
         )
-    }
-
-    fn line_with(&self, price: Option<String>) -> String {
-        let (tests, findings) = (
-            count(self.tests as u64, "test"),
-            count(self.findings.len() as u64, "finding"),
-        );
-        format!("{} of {tests} done, {}{findings}", self.done, price.unwrap_or_default())
     }
 }
 
@@ -86,7 +78,7 @@ impl SuiteProgress {
             false => ProgressDrawTarget::hidden(),
         };
         let bar = ProgressBar::with_draw_target(Some(tests as u64), target);
-        if let Ok(style) = ProgressStyle::with_template("[{bar:12}] {wide_msg}") {
+        if let Ok(style) = ProgressStyle::with_template("{elapsed:>3} [{bar:8}] {wide_msg}") {
             bar.set_style(style.progress_chars("=> "));
         }
         bar.enable_steady_tick(Duration::from_millis(200));
@@ -97,11 +89,11 @@ impl SuiteProgress {
         }));
         let (_logging, ended) = channel();
         if may_log && !is_terminal {
-            let state = state.clone();
+            let (state, begun) = (state.clone(), Instant::now());
             // A suite can do without its progress lines, and a closed pipe must not end it.
             let _ = std::thread::Builder::new().spawn(move || {
                 while ended.recv_timeout(LOG_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    let line = lock(&state).log_line();
+                    let line = lock(&state).log_line(begun.elapsed());
                     let _ = std::io::stderr().write_all(line.as_bytes());
                 }
             });
@@ -138,7 +130,7 @@ impl SuiteProgress {
         change(state);
         self.bar.set_position(state.done as u64);
         let running = deadheat_report::reading::printable(&state.running.join(", ")).to_string();
-        self.bar.set_message(format!("{}: {running}", state.short_line()));
+        self.bar.set_message(format!("{}: {running}", state.line()));
     }
 
     /// The price so far, if any test has one.
@@ -169,15 +161,10 @@ mod tests {
             .for_each(|is_threaded| progress.add_first_run(SECOND * 7 / 10, is_threaded));
         progress.end("a", Some((&["F1".into()], PER_TEST)));
         progress.end("b", Some((&["F1".into()], 0)));
-        assert_eq!(
-            lock(&progress.state).line(),
-            "2 of 3 tests done, 24 % of the price of 9.5 s spent, 1 finding"
-        );
-        assert_eq!(
-            lock(&progress.state).short_line(),
-            "2 of 3 tests done, 24 % of the price, 1 finding"
-        );
         progress.start("slow");
-        assert!(lock(&progress.state).log_line().ends_with("1 finding; running slow\n"));
+        assert_eq!(
+            lock(&progress.state).log_line(LOG_INTERVAL),
+            "deadheat: after 25 s, 2 of 3 tests done, 24 % of the price, 1 finding; running slow\n"
+        );
     }
 }

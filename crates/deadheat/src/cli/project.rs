@@ -157,36 +157,35 @@ impl Project {
         command
     }
 
-    /// Runs a step of the build. Standard output is left to the report.
+    /// Runs a step of the build.
     fn run(&self, command: &mut Command) -> Result<(), Refusal> {
-        let status = command.stdout(io::stderr()).status();
-        match status.map_err(|error| not_started(command, &error))?.success() {
-            true => Ok(()),
-            false => Err(Refusal::Failed("the build failed, so nothing was tested".into())),
-        }
+        run_step(command, "the build failed, so nothing was tested".into())
     }
 
     /// Runs a step that configures the build.
     fn configure(&self, command: &mut Command) -> Result<(), Refusal> {
-        let status = command.stdout(io::stderr()).status();
-        if status.map_err(|error| not_started(command, &error))?.success() {
-            return Ok(());
-        }
         let options = match self.kind {
             Kind::CMake => "options for cmake go after `--`, as in `deadheat test -- -DNAME=ON`",
             Kind::Meson => "options for `meson setup` go after `--`, as in `deadheat test -- -Dname=true`",
             Kind::Make => "for another way to build it, use `deadheat test --command 'COMMAND'`",
         };
         let name = printable(&command.get_program().to_string_lossy());
-        Err(Refusal::Failed(format!(
-            "`{name}` failed, so nothing was tested; {options}"
-        )))
+        run_step(command, format!("`{name}` failed, so nothing was tested; {options}"))
     }
 
     /// What a command prints, whatever its status.
     fn output(&self, command: &mut Command) -> Result<String, Refusal> {
         let output = command.output().map_err(|error| not_started(command, &error))?;
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+}
+
+/// Standard output is left to the report.
+fn run_step(command: &mut Command, failure: String) -> Result<(), Refusal> {
+    let status = command.stdout(io::stderr()).status();
+    match status.map_err(|error| not_started(command, &error))?.success() {
+        true => Ok(()),
+        false => Err(Refusal::Failed(failure)),
     }
 }
 

@@ -36,6 +36,19 @@ fn assert_found_and_fixed(project: &Project) {
     assert_eq!(brief(project, &["report", id]).json["findings"][0]["id"], id);
     assert_eq!(project.0.run(&["replay", id]).0, 0);
 
+    // Its old line numbers would mark other statements.
+    project.edit("src/counter.c", |source| format!("\n{source}"));
+    assert!(brief(project, &["report", id]).json["findings"][0]["locations"][0]["source"].is_null());
+    for format in ["human", "html"] {
+        let (_, report) = project.0.run(&["report", "--format", format, id]);
+        assert!(
+            report.contains("the file has changed") && !report.contains("value++"),
+            "{report}"
+        );
+    }
+    project.edit("src/counter.c", |source| source[1..].into());
+    assert!(project.0.run(&["report", id]).1.contains("counter->value++;"));
+
     fix(project);
     let verify = |options: &[&str]| project.0.run(&[&["verify", id], options].concat());
     assert_eq!(verify(&["--no-build"]).0, 1);
@@ -48,6 +61,19 @@ fn assert_found_and_fixed(project: &Project) {
 #[test]
 fn a_cmake_project_is_built_with_its_tests_and_a_fix_is_verified() {
     assert_found_and_fixed(&counter("CMakeLists.txt"));
+}
+
+#[test]
+fn a_project_is_built_for_a_flaky_test() {
+    let flaky = ["flaky", "--native-runs", "3", "--budget", "10m", "--filter", "parallel"];
+    let project = counter("CMakeLists.txt");
+    let (status, printed) = project.0.run(&flaky);
+    assert!(status == 1 && printed.contains("depends on the schedule"), "{printed}");
+    fix(&project);
+    assert_eq!(project.0.run(&["verify", "F1"]).0, 0);
+
+    let (status, printed) = counter("Makefile").0.run(&flaky);
+    assert!(status == 2 && printed.contains("flaky -- PROGRAM"), "{printed}");
 }
 
 #[test]

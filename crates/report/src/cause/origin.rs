@@ -1,12 +1,13 @@
 //! The origin of one entry: stable names for the statements that it blames.
 
-use super::statement::{Statement, hash};
+use super::statement::Statement;
 use crate::finding::{Access, Finding, Frame, Lock, Object, Origin, Site};
 use crate::frame::{is_same_place, user_frame};
 use crate::location::synchronising_frame;
 use crate::object_name::Name;
 use crate::schema;
 use crate::source::Sources;
+use crate::text::hash;
 use std::collections::BTreeSet;
 
 /// Raise it when the same failure may be attributed to other statements than before.

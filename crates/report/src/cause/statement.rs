@@ -5,6 +5,7 @@
 
 use crate::finding::Frame;
 use crate::source::Sources;
+use crate::text::hash;
 
 /// A statement of the user's code.
 pub(super) struct Statement {
@@ -73,17 +74,6 @@ fn has_word(text: &str, word: &str) -> bool {
         && text
             .split(|c: char| !c.is_alphanumeric() && c != '_')
             .any(|w| w == word)
-}
-
-/// FNV-1a of the parts, as 16 hexadecimal digits.
-pub(super) fn hash(parts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-    for part in parts {
-        for byte in part.as_ref().bytes().chain([0xff]) {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        }
-    }
-    format!("{hash:016x}")
 }
 
 #[cfg(test)]

@@ -61,7 +61,11 @@ impl<'a> Card<'a> {
             others: group.entries[1..].to_vec(),
             location: location.as_ref(),
             tests: &tests,
-            excerpts: Excerpt::all(marks::of(&main).into_iter().map(mark).collect(), sources),
+            excerpts: Excerpt::all(
+                marks::of(&main).into_iter().map(mark).collect(),
+                &main.source_hashes,
+                sources,
+            ),
             sides: Side::all(&main),
             timeline: Timeline::new(&main, &anchor, &parties.threads(&main), sources),
             parties,

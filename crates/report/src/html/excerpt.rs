@@ -2,7 +2,7 @@
 
 use super::{Badge, prose};
 use crate::finding::Frame;
-use crate::source::Sources;
+use crate::source::{Missing, SourceHashes, Sources};
 use crate::{reading, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
@@ -28,20 +28,22 @@ pub struct Excerpt {
     /// The place of the first mark.
     frame: Frame,
     lines: Vec<Line>,
+    /// What stands in a line without text.
+    missing: Missing,
 }
 
 impl HtmlSafe for Excerpt {}
 
 struct Line {
     number: u32,
-    /// Plain and highlighted text in turns. Empty if the source was not found.
+    /// Plain and highlighted text in turns. Empty if the source is missing.
     pieces: Vec<String>,
     marks: Vec<Mark>,
 }
 
 impl Excerpt {
     /// Excerpts come in the order of their first marks.
-    pub fn all(marks: Vec<Mark>, sources: &mut Sources) -> Vec<Excerpt> {
+    pub fn all(marks: Vec<Mark>, hashes: &SourceHashes, sources: &mut Sources) -> Vec<Excerpt> {
         let mut marks: Vec<(usize, Mark)> = marks.into_iter().enumerate().collect();
         marks.sort_by_cached_key(|(_, mark)| (mark.frame.path(), mark.frame.line));
         let mut groups: Vec<(usize, Vec<Mark>)> = Vec::new();
@@ -62,16 +64,17 @@ impl Excerpt {
         groups.sort_by_key(|(first, _)| *first);
         groups
             .into_iter()
-            .map(|(_, marks)| Excerpt::new(marks, sources))
+            .map(|(_, marks)| Excerpt::new(marks, hashes, sources))
             .collect()
     }
 
     /// `marks` are in one file, in order, and at least one.
-    fn new(mut marks: Vec<Mark>, sources: &mut Sources) -> Excerpt {
+    fn new(mut marks: Vec<Mark>, hashes: &SourceHashes, sources: &mut Sources) -> Excerpt {
         let frame = marks[0].frame.clone();
         let last = marks[marks.len() - 1].frame.line.saturating_add(CONTEXT);
         let numbers = frame.line.saturating_sub(CONTEXT).max(1)..=last;
-        let file = sources.lines(&frame.directory, &frame.file).unwrap_or_default();
+        let file = sources.unedited(&frame.directory, &frame.file, hashes);
+        let (file, missing) = (file.unwrap_or_default(), file.err().unwrap_or(Missing::NotFound));
         let text = |number: u32| file.get(number as usize - 1).map(|line| line.trim_end());
         let indentation = |line: &str| line.len() - line.trim_start_matches([' ', '\t']).len();
         let shown = numbers.clone().filter_map(text).filter(|line| !line.is_empty());
@@ -83,7 +86,7 @@ impl Excerpt {
             (!pieces.is_empty() || !marks.is_empty()).then_some(Line { number, pieces, marks })
         };
         let lines = numbers.filter_map(line).collect();
-        Excerpt { frame, lines }
+        Excerpt { frame, lines, missing }
     }
 }
 

@@ -4,7 +4,7 @@ use super::excerpt::{Excerpt, Mark};
 use super::party::{Party, holding};
 use super::{Badge, file_and_line, prose};
 use crate::finding::{Event, Finding, Frame, Thread};
-use crate::source::Sources;
+use crate::source::{SourceHashes, Sources};
 use crate::story::{self, Row};
 use crate::words;
 use askama::Template;
@@ -63,7 +63,7 @@ impl Timeline {
                     gaps: std::mem::take(&mut gaps),
                     lane: threads.iter().position(|thread| *thread == event.thread)?,
                     decides: decisive.iter().any(|number| (event.number..=last).contains(number)),
-                    ..Step::new(event, story::does(event, last), sources)
+                    ..Step::new(event, story::does(event, last), &finding.source_hashes, sources)
                 }),
             }
         }
@@ -95,7 +95,7 @@ impl Timeline {
 }
 
 impl Step {
-    fn new(event: &Event, does: String, sources: &mut Sources) -> Step {
+    fn new(event: &Event, does: String, hashes: &SourceHashes, sources: &mut Sources) -> Step {
         let badge = Badge(event.thread);
         let does = event.task.map_or(does.clone(), |task| format!("task {task} {does}"));
         let context = Party::new(Some(event.thread), holding(&event.locks), &event.stack);
@@ -119,7 +119,7 @@ impl Step {
                 context.to_string()
             },
             has_position: event.position.is_some(),
-            excerpt: Excerpt::all(Vec::from_iter(mark), sources).pop(),
+            excerpt: Excerpt::all(Vec::from_iter(mark), hashes, sources).pop(),
         }
     }
 }

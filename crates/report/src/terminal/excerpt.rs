@@ -3,7 +3,7 @@
 use super::style::{GUTTER, MARK, paint};
 use crate::marks::Mark;
 use crate::reading::{self, printable};
-use crate::source::Sources;
+use crate::source::{Missing, SourceHashes, Sources};
 use std::cmp::Ordering;
 use std::fmt::{Result, Write};
 
@@ -16,7 +16,7 @@ const CLOSE: u32 = 6;
 const MAX_COLUMNS: usize = 200;
 
 /// Writes the excerpts in order of their first marks.
-pub fn write(out: &mut String, marks: &[Mark], sources: &mut Sources) -> Result {
+pub fn write(out: &mut String, marks: &[Mark], hashes: &SourceHashes, sources: &mut Sources) -> Result {
     let mut indices: Vec<usize> = (0..marks.len()).collect();
     indices.sort_by_key(|index| {
         let frame = &marks[*index].frame;
@@ -32,18 +32,18 @@ pub fn write(out: &mut String, marks: &[Mark], sources: &mut Sources) -> Result 
         let main = &marks[excerpt.iter().copied().min().unwrap_or_default()].frame;
         writeln!(out, "  {} {}", paint(GUTTER, "  -->"), reading::place(main))?;
         let marks: Vec<&Mark> = excerpt.iter().map(|index| &marks[*index]).collect();
-        lines(out, &marks, sources)?;
+        let frame = &marks[0].frame;
+        lines(out, &marks, sources.unedited(&frame.directory, &frame.file, hashes))?;
     }
     Ok(())
 }
 
-fn lines(out: &mut String, marks: &[&Mark], sources: &mut Sources) -> Result {
+fn lines(out: &mut String, marks: &[&Mark], source: std::result::Result<&[String], Missing>) -> Result {
     let context = |mark: &Mark, lines: u32| if mark.with_context { lines } else { 0 };
     let first = marks.iter().map(|m| m.frame.line.saturating_sub(context(m, BEFORE)));
     let last = marks.iter().map(|m| m.frame.line.saturating_add(context(m, AFTER)));
     let (first, last) = (first.min().unwrap_or(1).max(1), last.max().unwrap_or(0));
-    let frame = &marks[0].frame;
-    let source = sources.lines(&frame.directory, &frame.file).unwrap_or_default();
+    let (source, missing) = (source.unwrap_or_default(), source.err().unwrap_or(Missing::NotFound));
     for number in first..=last {
         let line = source.get(number as usize - 1);
         let marked: Vec<&&Mark> = marks.iter().filter(|mark| mark.frame.line == number).collect();
@@ -52,7 +52,7 @@ fn lines(out: &mut String, marks: &[&Mark], sources: &mut Sources) -> Result {
         if marked.is_empty() && line.is_none_or(|line| is_context && line.trim().is_empty()) {
             continue;
         }
-        let text = line.map_or("(source not found)".into(), |line| displayed(line.trim_end()));
+        let text = line.map_or(missing.to_string(), |line| displayed(line.trim_end()));
         let space = if text.is_empty() { "" } else { " " };
         writeln!(out, "  {}{space}{text}", paint(GUTTER, format!("{number:>5} |")))?;
         for mark in marked {

@@ -93,6 +93,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         lock_remedy: None,
         cause: String::new(),
         origin: None,
+        source_hashes: Default::default(),
         fingerprint: "0123456789abcdef".into(),
     }
 }

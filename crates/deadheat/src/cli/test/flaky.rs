@@ -1,11 +1,13 @@
 //! `deadheat flaky`: what the failure of one test depends on.
 
-use super::{Place, Test, cargo_targets, places};
+use super::{Place, Test, cargo_targets, places, recognised};
+use crate::cli::project::{Kind, Project};
 use crate::cli::refusal::Refusal;
 use crate::cli::{duration, output};
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::report::{Format, exit, format};
 use deadheat_campaign::session::flaky::{self, Question};
+use deadheat_campaign::store::DIRECTORY;
 use deadheat_campaign::suite::discovery::Discovery;
 use deadheat_campaign::suite::test_case;
 use regex_lite::Regex;
@@ -20,7 +22,7 @@ use std::time::Duration;
 pub const EXAMPLES: &str = "\
 Examples:
 
-  deadheat flaky build --filter 'Worker.RunsEveryJob'   one test, as deadheat test selects it
+  deadheat flaky --filter 'Worker.RunsEveryJob'         one test, as deadheat test selects it
   deadheat flaky build --filter Retry --message 'expected 5, got [0-4]'
   deadheat flaky -- ./server_test --port 0              without PATH: a command
   cargo deadheat flaky --filter drains_the_queue
@@ -123,6 +125,18 @@ fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Resul
     }
 }
 
+/// Builds a project with the options of the last `deadheat test` there.
+fn build(project: &Project) -> Result<Place, Refusal> {
+    if project.kind == Kind::Make {
+        return Err(Refusal::Usage(
+            "a makefile does not list its tests; build them with `deadheat build -- make check`, and name the test's command: \
+             deadheat flaky -- PROGRAM ARGS"
+                .into(),
+        ));
+    }
+    recognised::build(Project::of_program(&project.directory()).as_ref().unwrap_or(project))
+}
+
 fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
     let question = Question {
         message: arguments.message.clone(),
@@ -134,9 +148,11 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
         Some((name, rest)) => Some(crate::cli::python::find(name, rest.to_vec()).map_err(Refusal::Failed)?),
         None => None,
     };
-    let place = match &command {
-        Some(program) => Place::Executable(program.clone()),
-        None => places(&test)?.remove(0),
+    let project = recognised::project(&test).filter(|_| command.is_none());
+    let place = match (&command, &project) {
+        (Some(program), _) => Place::Executable(program.clone()),
+        (None, Some(project)) => build(project)?,
+        (None, None) => places(&test)?.remove(0),
     };
     let given = &mut test.options;
     let prepared = given.prepare(&place.homes())?;
@@ -144,7 +160,7 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
     let default_store = match &command {
         Some(program) => prepared.options.store_directory(program),
         None => match given.discover(&place, &mut discovery, &prepared.options)? {
-            ControlFlow::Continue(store) => store,
+            ControlFlow::Continue(store) => project.map_or(store, |project| project.source().join(DIRECTORY)),
             ControlFlow::Break(status) => return Ok(status),
         },
     };

@@ -23,15 +23,20 @@ pub(super) fn project(test: &Test) -> Option<Project> {
     (!is_cargos).then_some(project)
 }
 
+/// Builds a project, and returns where its tests are.
+pub(super) fn build(project: &Project) -> Result<Place, Refusal> {
+    Ok(match (project.build()?, project.kind) {
+        (Some(words), _) => command::in_directory(&words, project.directory())?,
+        (None, Kind::Meson) => Place::Build(BuildSystem::Meson, project.directory()),
+        (None, _) => Place::Build(BuildSystem::CMake, project.directory()),
+    })
+}
+
 impl TestOptions {
     /// Builds a project and tests it. Its store is beside the sources, where other commands look first.
     pub(super) fn serve_project(&mut self, project: &Project, notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let prepared = self.prepare(&[project.source().into()])?;
-        let place = match (project.build()?, project.kind) {
-            (Some(words), _) => command::in_directory(&words, project.directory())?,
-            (None, Kind::Meson) => Place::Build(BuildSystem::Meson, project.directory()),
-            (None, _) => Place::Build(BuildSystem::CMake, project.directory()),
-        };
+        let place = build(project)?;
         self.serve_prepared(
             &[place],
             &prepared,
