@@ -93,9 +93,9 @@ pub fn run(arguments: &[String]) -> Outcome {
     let text = Vec::from_iter(kernels.into_iter().chain(quick)).join("\n");
     println!("{text}");
     if chosen.is_none() {
-        let records = layout::root().join("benches/records");
-        fs::create_dir_all(&records)?;
-        let file = records.join(format!("{}.md", table::date()));
+        let tables = layout::target().join("bench");
+        fs::create_dir_all(&tables)?;
+        let file = tables.join(format!("{}.md", table::date()));
         fs::write(&file, text)?;
         eprintln!("written: {}", file.display());
     }

@@ -35,7 +35,7 @@ pub fn run(arguments: &[String]) -> Outcome {
         return concrete::run();
     }
     let (mut trials, mut seconds, mut programs, mut tools) = (3, 600, None, None);
-    let mut record = layout::root().join("benches/records/explore.jsonl");
+    let mut record = layout::target().join("explore.jsonl");
     for option in arguments.chunks(2) {
         let [name, value] = option else {
             return Err(USAGE.into());
