@@ -80,6 +80,8 @@ pub(crate) struct HeldBack {
     /// Yields of loops that a postponed thread waits for. A loop that computes cannot be told from one that spins, so
     /// this is earned by the yields at which nobody was postponed: a program that computes for long gets much.
     loop_credit: u64,
+    /// The same for a thread at a rare use of a hot statement. The frequent uses of that statement spend `loop_credit` at once.
+    rare_credit: u64,
     /// Turns of sleepers since the last release.
     slept: u64,
     /// Deadline of the first of them.
@@ -110,6 +112,7 @@ impl HeldBack {
             ways: 0,
             vain_spins: 0,
             loop_credit: 0,
+            rare_credit: 0,
             slept: 0,
             dozing: None,
             last: None,
@@ -228,14 +231,13 @@ impl HeldBack {
     /// Takes a random thread out of the postponed set (algorithm 1, line 27).
     fn release(&mut self) -> Option<ThreadId> {
         let several = self.postponed.len() > 1;
-        let others = self
-            .postponed
-            .iter()
-            .filter(|p| !several || Some(p.thread) != self.last);
         // A hot statement comes again soon; its rare use does not.
-        let only_rare = others.clone().all(|p| p.rare);
-        let others = others.filter(|p| only_rare || !p.rare);
-        let others: Vec<ThreadId> = others.map(|p| p.thread).collect();
+        let only_rare = self.postponed.iter().all(|p| p.rare);
+        let frequent = self.postponed.iter().filter(|p| only_rare || !p.rare);
+        let mut others: Vec<ThreadId> = frequent.map(|p| p.thread).collect();
+        if others.len() > 1 {
+            others.retain(|thread| Some(*thread) != self.last);
+        }
         if others.is_empty() {
             return None;
         }
@@ -280,6 +282,12 @@ impl HeldBack {
 
     /// A loop yields: whether it is taken to compute although a thread is postponed.
     fn spends_loop_credit(&mut self) -> bool {
+        if !self.postponed.iter().any(|p| p.rare) {
+            self.rare_credit += CREDIT_PER_YIELD;
+        } else if self.rare_credit > 0 {
+            self.rare_credit -= 1;
+            return true;
+        }
         if self.postponed.is_empty() {
             self.loop_credit += CREDIT_PER_YIELD;
             return false;
@@ -341,6 +349,19 @@ impl HeldBack {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_thread_at_a_rare_use_stays_whoever_is_to_be_let_go_last() {
+        let (rare, hot) = (ThreadId(1), ThreadId(2));
+        let mut held = HeldBack::new(0, 0, 1, PATIENCE).with_last(Some(hot));
+        for address in [8, 8, 8, 800] {
+            held.keep(|_| false);
+            held.note_address(rare, 0, address);
+            held.postpone(0, rare, 0);
+        }
+        held.postpone(0, hot, 0);
+        assert_eq!(held.release(), Some(hot));
+    }
 
     #[test]
     fn of_very_many_threads_the_earliest_and_the_latest_stay_postponed() {
