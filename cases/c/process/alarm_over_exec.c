@@ -22,13 +22,15 @@ int main(int argc, char **argv)
     double begun = now();
     pid_t child = fork();
     if (child == 0) {
+        // The new program does not count this time against the alarm.
+        sleep(1);
         alarm(1);
         execl("/proc/self/exe", argv[0], "waits", (char *)0);
         _exit(8);
     }
     int status;
     waitpid(child, &status, 0);
-    if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGALRM || now() - begun < 0.9)
+    if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGALRM || now() - begun < 1.999)
         abort();
     return 0;
 }

@@ -218,7 +218,7 @@ pub unsafe extern "C" fn clone(
 /// Records that the process replaces itself; to be undone by [`stays`] if that fails.
 pub fn leaves() {
     ending::finish(deadheat_wire::record::EndKind::Exec, None);
-    crate::os::clock::leave_timer();
+    crate::os::family::leave_timer();
 }
 
 /// The process did not replace itself after all.

@@ -244,12 +244,13 @@ pub fn take_timer_back() {
     }
 }
 
-/// The program begins with the timer of the one before.
-pub fn inherit_timer() {
+/// The program begins with the timer of the one before. The kernel has counted the real time of `exec`, so `exact` is what a
+/// program under control had left on it.
+pub fn inherit_timer(exact: u64) {
     let mut old = [0; 2];
     kernel_timer([0; 2], Some(&mut old));
     if old[1] > 0 {
-        set_timer(old[1], old[0]);
+        set_timer(old[1].max(exact), old[0]);
     }
 }
 

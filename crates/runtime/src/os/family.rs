@@ -112,10 +112,20 @@ pub fn leaves() {
     }
 }
 
+/// This process becomes another program, which inherits its interval timer.
+pub fn leave_timer() {
+    if let Some(entry) = WAITING.own.get().and_then(process) {
+        entry.until.store(common_time().saturating_add(clock::timer().0), Release);
+    }
+    clock::leave_timer();
+}
+
 /// At the start of a program.
 pub fn begin() {
     entries::take_name();
     start();
+    let until = WAITING.own.get().and_then(process).map_or(0, |entry| entry.until.load(Acquire));
+    clock::inherit_timer(until.saturating_sub(common_time()));
 }
 
 /// At the start of a process, also of the child of a fork: takes an entry. A process that is not the first has others.

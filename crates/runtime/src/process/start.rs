@@ -150,7 +150,6 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     clock::start(seconds.map_or(plan.epoch_ns, |s| {
         s.saturating_mul(1_000_000_000) + plan.epoch_ns % 1_000_000_000
     }));
-    clock::inherit_timer();
     let mut input_seed = plan.input_seed;
     if plan.extension.second.is_observed {
         clock::follow_real_time();

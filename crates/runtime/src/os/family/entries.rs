@@ -100,6 +100,7 @@ pub fn entry_of(id: u32) -> Option<usize> {
             let taken = usable && entry.id.compare_exchange(known, RESERVED, AcqRel, Relaxed).is_ok();
             if taken {
                 entry.does.store(FOREIGN, Release);
+                entry.until.store(0, Release);
                 entry.name.store(0, Release);
                 entry.clock.store(0, Release);
                 // The process may look for it at any moment, and says more there.
