@@ -1,4 +1,5 @@
 //@ expect: timing(200)
+//@ by-chance: only a random schedule starves the worker; the failure must never be called harmful
 // Even the default schedule polls the clock while the worker runs. The limit is reached only if the worker gets far less time.
 #include <assert.h>
 #include <pthread.h>

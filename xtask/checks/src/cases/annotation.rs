@@ -30,6 +30,8 @@ pub struct Case {
     pub oracle: Vec<String>,
     /// The effort of its hunts.
     pub effort: String,
+    /// Only the first seed must show what is expected.
+    pub is_by_chance: bool,
     /// Its hunts must make every execution.
     pub is_exhaustive: bool,
     /// The reasons for which the hunt of a correct case may be incomplete.
@@ -155,6 +157,7 @@ impl Case {
             client: None,
             oracle: Vec::new(),
             effort: "normal".into(),
+            is_by_chance: false,
             is_exhaustive: false,
             incomplete: Vec::new(),
             flags: Vec::new(),
@@ -211,6 +214,7 @@ impl Case {
             }
             "effort" => self.effort = value.trim().to_owned(),
             "verdict" if value.trim() == "exhaustive" => self.is_exhaustive = true,
+            "by-chance" if words().next().is_some() => self.is_by_chance = true,
             "incomplete" => self.incomplete = words().map(String::from).collect(),
             "flags" => self.flags = words().map(String::from).collect(),
             "with" => self.with = words().map(|name| self.path.with_file_name(name)).collect(),

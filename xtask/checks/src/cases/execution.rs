@@ -240,6 +240,9 @@ fn hunt(
         true => compare_beside_opaque_code(job.case, stage, &found),
         false => compare(job.case, stage, &found),
     };
+    if job.case.is_by_chance && seed > 0 {
+        differences.retain(|difference| matches!(difference, Difference::Surplus(_)));
+    }
     if stage == Stage::Scan && found.iter().any(|r| r.real) {
         differences.push(Difference::Surplus("a static warning that is called real".into()));
     }
