@@ -93,7 +93,8 @@ chmod 644 "$out"/*.zst "$out"/*.gz
 mkdir "$out/schema"
 cp "$installation"/../docs/schema/*.json "$out/schema"
 
-for command in $(deadheat --help | sed -n '/^Commands:/,/^$/s/^  \([a-z+]\+\) .*/\1/p'); do
+commands=$(deadheat --help | sed -nE 's/^  ([a-z+]+)  +[A-Z].*/\1/p' | grep .)
+for command in $commands; do
     echo "$command"
     case $command in cc | c++ | rustc | cargo | build | help) continue ;; esac
     deadheat "$command" --help | sed -nE "s/^ +(-[a-z], )?(--[a-z-]+)( <[^>]+>)?( .*)?$/$command \1\2\3/p" |
