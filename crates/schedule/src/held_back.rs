@@ -7,7 +7,7 @@
 //! one: see [`HeldBack::idle`].
 
 use crate::{Cause, Enabled, Question, Random, Rng};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
@@ -39,6 +39,7 @@ const UNBOUNDED: u64 = 200;
 struct Postponed {
     thread: ThreadId,
     since: u64,
+    statement: u64,
     /// It came to a hot statement at a new address.
     rare: bool,
 }
@@ -73,6 +74,8 @@ pub(crate) struct HeldBack {
     is_postponed: Vec<bool>,
     /// How often a thread came to a statement and could have been postponed.
     arrivals: BTreeMap<(ThreadId, u64), Arrivals>,
+    /// The statements at which some thread is past the bound.
+    hot: BTreeSet<u64>,
     /// Scheduling points in a row at which a thread gave way.
     ways: u64,
     /// How often they were so many that a thread was released.
@@ -109,6 +112,7 @@ impl HeldBack {
             postponed: Vec::new(),
             is_postponed: Vec::new(),
             arrivals: BTreeMap::new(),
+            hot: BTreeSet::new(),
             ways: 0,
             vain_spins: 0,
             loop_credit: 0,
@@ -191,6 +195,7 @@ impl HeldBack {
             UNBOUNDED
         };
         if arrivals.count > bound {
+            self.hot.insert(statement);
             arrivals.pass = self.walk.rng().below(1 + 2 * arrivals.count / bound);
         }
         let rare = core::mem::take(&mut arrivals.is_new) && arrivals.count > bound;
@@ -203,6 +208,7 @@ impl HeldBack {
             self.postponed.push(Postponed {
                 thread,
                 since: step,
+                statement,
                 rare,
             });
         }
@@ -232,12 +238,15 @@ impl HeldBack {
     fn release(&mut self) -> Option<ThreadId> {
         let several = self.postponed.len() > 1;
         // A hot statement comes again soon; its rare use does not.
-        let only_rare = self.postponed.iter().all(|p| p.rare);
-        let frequent = self.postponed.iter().filter(|p| only_rare || !p.rare);
-        let mut others: Vec<ThreadId> = frequent.map(|p| p.thread).collect();
-        if others.len() > 1 {
-            others.retain(|thread| Some(*thread) != self.last);
-        }
+        let has_rare = self.postponed.iter().any(|p| p.rare);
+        let gives_way = |p: &Postponed| has_rare && !p.rare && self.hot.contains(&p.statement);
+        let others = self
+            .postponed
+            .iter()
+            .filter(|p| !several || Some(p.thread) != self.last || gives_way(p));
+        let only_rare = others.clone().all(|p| p.rare);
+        let others = others.filter(|p| only_rare || !p.rare);
+        let others: Vec<ThreadId> = others.map(|p| p.thread).collect();
         if others.is_empty() {
             return None;
         }
@@ -351,16 +360,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thread_at_a_rare_use_stays_whoever_is_to_be_let_go_last() {
-        let (rare, hot) = (ThreadId(1), ThreadId(2));
-        let mut held = HeldBack::new(0, 0, 1, PATIENCE).with_last(Some(hot));
-        for address in [8, 8, 8, 800] {
-            held.keep(|_| false);
-            held.note_address(rare, 0, address);
-            held.postpone(0, rare, 0);
+    fn the_last_thread_gives_way_to_a_rare_use_only_at_a_hot_statement() {
+        let (rare, last) = (ThreadId(1), ThreadId(2));
+        let (hot, cold) = (0, 1);
+        for (statement, released) in [(hot, last), (cold, rare)] {
+            let mut held = HeldBack::new(0, 0, 1, PATIENCE).with_last(Some(last));
+            for address in [8, 8, 8, 800] {
+                held.keep(|_| false);
+                held.note_address(rare, hot, address);
+                held.postpone(0, rare, hot);
+            }
+            held.postpone(0, last, statement);
+            assert_eq!(held.release(), Some(released));
         }
-        held.postpone(0, hot, 0);
-        assert_eq!(held.release(), Some(hot));
     }
 
     #[test]
