@@ -112,6 +112,25 @@ fn inputs_by_chance_are_made_with_pruning_too() {
     assert_eq!(pruned(&place, "./word", "race-safe", &["--stdin", "in"]).1.len(), 1);
 }
 
+#[test]
+fn pruning_follows_input_through_a_returned_structure() {
+    let place = Place::new("pair");
+    let source = r#"#include <pthread.h>
+        #include <stdlib.h>
+        struct parsed { long is_valid, value; };
+        struct parsed parse(const char *text) { return (struct parsed){*text != 0, atol(text)}; }
+        int shared;
+        void *work(void *p) { shared++; return p; }
+        int main(void) {
+            struct parsed size = parse(getenv("SIZE") ?: "");
+            pthread_t t; pthread_create(&t, 0, work, 0);
+            if (size.is_valid && size.value * 3 == 2436) shared++;
+            pthread_join(t, 0);
+        }"#;
+    place.build("pair", source);
+    assert_eq!(pruned(&place, "./pair", "race-safe", &["--no-mutation"]).1.len(), 1);
+}
+
 /// Input that only decides what nobody reads any more, in a loop, with output, beside a lock.
 const IDLE_CHOICES: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n\
     static int seen[8], count; static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;\n\

@@ -6,7 +6,7 @@ use super::calls::is_must_tail;
 use super::flow::Flow;
 use super::origin::{self, Origin};
 use super::slots::{self, ARGUMENTS, Slots};
-use super::{bit_operations, hashes, plain_loops, touches};
+use super::{bit_operations, hashes, pairs, plain_loops, touches};
 use crate::ir::{self, Ir, Value, llvm};
 use crate::shim;
 use llvm_sys::LLVMIntPredicate;
@@ -24,6 +24,7 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
     let (origin, touches) = (origin::of_function(function), touches::wanted());
     hashes::make_collide(ir, function);
     bit_operations::expand(ir, function);
+    pairs::split(ir, function);
     llvm!(shim::dh_split_invoke_edges(function));
     if origin != Origin::Library && !touches {
         llvm!(shim::dh_copy_plain_loops(function));

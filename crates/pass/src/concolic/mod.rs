@@ -32,6 +32,7 @@ mod function;
 mod hashes;
 mod memory;
 mod origin;
+mod pairs;
 mod plain_loops;
 mod slots;
 mod touches;
