@@ -13,7 +13,6 @@ fn flaky(place: &Place, program: &str, message: &str) -> (i32, String) {
 }
 
 #[test]
-#[ignore = "follows a whole guide"]
 fn the_guide_leads_to_a_verified_fix() {
     let place = Place::new("flaky-guide");
     place.write("jobs_test.cpp", include_str!("../../../../examples/jobs_test.cpp"));
@@ -23,7 +22,7 @@ fn the_guide_leads_to_a_verified_fix() {
         &[
             "it matches your message",
             "reproduced: the failure depends on the schedule\nexit status 1",
-            "main continues at jobs_test.cpp:34:37 as soon as T1 has passed jobs_test.cpp:26:18",
+            "main gets to jobs_test.cpp:34:37 after T1 has passed jobs_test.cpp:26:18",
         ],
     );
 }

@@ -87,7 +87,19 @@ impl Drop for Place {
 
 /// The tool under test: the installed one under `cargo xtask test`, else the one that cargo has built.
 pub fn tool() -> PathBuf {
-    std::env::var_os("DEADHEAT_TEST_TOOL").map_or(env!("CARGO_BIN_EXE_deadheat").into(), PathBuf::from)
+    std::env::var_os("DEADHEAT_TEST_TOOL").map_or_else(debug_tool, PathBuf::from)
+}
+
+/// The tool that cargo has built. It gets the other names that an installation has, since builds call it by them.
+fn debug_tool() -> PathBuf {
+    let tool = PathBuf::from(env!("CARGO_BIN_EXE_deadheat"));
+    for installed in std::fs::read_dir(dist().join("bin")).into_iter().flatten().flatten() {
+        match std::os::unix::fs::symlink("deadheat", tool.with_file_name(installed.file_name())) {
+            Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => panic!("no link to the tool: {error}"),
+            _ => {}
+        }
+    }
+    tool
 }
 
 /// Says that the test cannot run on this machine. `cargo xtask test` counts it as skipped.

@@ -88,11 +88,12 @@ fn shortened(command: Command) -> Command {
         let shorter = SHORTER.iter().find(|(known, _)| *known == id);
         let text = shorter.map_or(own.split([';', '.']).next().unwrap_or_default(), |(_, text)| text);
         let is_hidden = !is_listed || option.is_positional() || option.is_hide_set();
+        let takes_values = option.get_action().takes_values();
         let option = option.help(text.to_owned()).help_heading(None);
         option
             .hide_short_help(is_hidden)
-            .hide_default_value(true)
-            .hide_possible_values(true)
+            .hide_default_value(takes_values)
+            .hide_possible_values(takes_values)
     };
     let gap = if examples.is_empty() { "" } else { "\n" };
     let command = command.mut_args(option).max_term_width(80);
