@@ -29,6 +29,13 @@ pub struct Options {
     pub provenance: Option<Provenance>,
 }
 
+impl Options {
+    /// Whether commands such as `replay` and `verify` accept the id of this finding.
+    pub fn is_stored(&self, id: &str) -> bool {
+        !self.unstored && !self.replay_commands.contains_key(id)
+    }
+}
+
 /// The checkout whose sources a page shows.
 #[derive(Clone, Debug, Default)]
 pub struct Provenance {

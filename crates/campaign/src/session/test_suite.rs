@@ -108,7 +108,7 @@ impl Session<'_> {
             .collect();
         let workers = workers(&mut suite.tests, self.options)?;
         let examinations: Vec<Examination> = suite.tests.iter().map(Examination::new).collect();
-        self.totals.store = store.directory().map(Path::to_path_buf);
+        self.totals.note_store(store.directory().map(Path::to_path_buf));
         let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
         let labels_before = store.last_label().unwrap_or(i64::MAX - 1);
         let recorder = Recorder::begin(&suite, store, &unstarted);

@@ -21,6 +21,8 @@ pub(super) struct Totals {
     pub notices: Vec<Notice>,
     pub trouble: Option<Trouble>,
     pub store: Option<PathBuf>,
+    /// Whether `store` could be written at some time.
+    was_writable: bool,
     /// The numbers of the labels that the session has given.
     pub new_labels: std::collections::BTreeSet<i64>,
 }
@@ -33,10 +35,16 @@ impl Totals {
         }
     }
 
+    /// Notes the store that a part of the session could write. If the disk fills, earlier findings are still in it.
+    pub fn note_store(&mut self, written: Option<PathBuf>) {
+        self.was_writable |= written.is_some();
+        self.store = written.or(self.store.take().filter(|_| self.was_writable));
+    }
+
     /// Adds the results of a hunt with this input.
     pub fn take_in(&mut self, hunt: Hunt, input: Option<&ChosenInput>) {
         self.trouble = self.trouble.take().or(hunt.trouble);
-        self.store = hunt.store;
+        self.note_store(hunt.store);
         self.new_labels.extend(hunt.handed_on.new_labels);
         self.stats.take_in(hunt.report.stats);
         self.note(hunt.report.notices);

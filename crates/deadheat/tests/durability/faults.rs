@@ -135,6 +135,12 @@ fn fill(name: &str, moments: u64) {
                 assert!([status, "incomplete"].contains(&printed), "{context}: {line}");
             }
             faults.project.assert_replays(&report);
+            let unstored = report
+                .lines()
+                .find_map(|line| line.split_once(" could not be stored, so"));
+            for id in unstored.iter().flat_map(|(ids, _)| ids.split([' ', ','])) {
+                assert!(!report.contains(&format!("Fix {id}, and check")), "{context}: {report}");
+            }
             tokens += report.matches(" replay dh1.").count();
             faults.check_store(&context);
         }

@@ -124,8 +124,14 @@ impl Report {
     /// Asserts that every test is named, and has the status of a whole run or is incomplete. Returns how many are.
     pub fn assert_truthful(&self, context: &str) -> usize {
         let statuses = self.statuses();
+        // If an error has left a test without a hunt, the stored findings of its command are listed beside it.
+        let is_beside = |hunt: &&Value| {
+            let is_cut = |test: &Value| test["status"] == "incomplete" && test["command"] == hunt["command"];
+            let is_test = STATUSES.iter().any(|(name, _)| hunt["name"] == *name);
+            !is_test && hunt["status"] == "findings" && self.tests().any(is_cut)
+        };
         assert_eq!(
-            self.tests().count(),
+            self.tests().filter(|test| !is_beside(test)).count(),
             STATUSES.len(),
             "{context}: {statuses:?} {}",
             self.stderr

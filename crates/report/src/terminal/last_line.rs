@@ -33,16 +33,16 @@ pub fn of(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
         (bugs, false) => format!("proved {}", count(bugs as u64, "bug")),
         (bugs, true) => format!("proved {}", count(bugs as u64, "new bug")),
     };
-    let next = proven
-        .first()
-        .map(Group::main)
-        .map(|first| match options.unstored || first.replay.is_none() {
-            true => format!("Fix {}, and run this command again.", first.id),
-            false => format!(
-                "Fix {0}, and check the fix with `deadheat verify {1}{0}`.",
-                first.id, options.store
+    let next = proven.first().map(Group::main).map(|first| {
+        let id = &first.id;
+        match options.is_stored(id) && first.replay.is_some() {
+            true => format!(
+                "Fix {id}, and check the fix with `deadheat verify {}{id}`.",
+                options.store
             ),
-        });
+            false => format!("Fix {id}, and run this command again."),
+        }
+    });
     let rest = Vec::from_iter(
         [format!("{word}: deadheat {found}{depth}.")]
             .into_iter()

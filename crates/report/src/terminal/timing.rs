@@ -46,9 +46,9 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
         }
     }
     let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
-    match options.unstored {
-        true => writeln!(out, "  --verbose shows them in full\n"),
-        false => writeln!(out, "  --verbose shows them in full; again: {}\n", paint(BOLD, replay)),
+    match options.is_stored(&first.id) {
+        false => writeln!(out, "  --verbose shows them in full\n"),
+        true => writeln!(out, "  --verbose shows them in full; again: {}\n", paint(BOLD, replay)),
     }
 }
 
