@@ -1,5 +1,6 @@
 //@ expect: real
 //@ stages: hunt scan
+//@ levels: O0 O1 at -O2 both statements become one access of a vector
 // Each thread writes to its element and to the next one.
 #include <pthread.h>
 
