@@ -148,6 +148,27 @@ fn a_cargo_project_with_clap_is_explored() {
     assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
 }
 
+/// Without mutation, only a comparison with the stored key leads to the right one. The program itself has one branch.
+#[test]
+#[ignore = "makes a symbolic build of Rust's standard library"]
+fn the_solver_finds_the_key_of_a_rust_hash_map() {
+    let place = Place::new("hash-map");
+    let source = "fn main() { let text = std::fs::read_to_string(\"settings\").unwrap_or_default();\n\
+        let keys: std::collections::HashSet<&str> = text.split('=').map(str::trim).collect();\n\
+        if keys.contains(\"shards\") { std::process::abort() } }\n";
+    place.write("keys.rs", source);
+    place.write("settings", "folder=red");
+    let (status, built) = place.run(&["rustc", "-g", "-Copt-level=1", "keys.rs"]);
+    assert_eq!(status, 0, "{built}");
+    let options = ["--no-mutation", "--fail-fast", "--max-inputs=200", "--budget=10m"];
+    let (_, report) = place.run(&[&["explore"], &options[..], &["--", "./keys"]].concat());
+    assert!(
+        report.contains("shards=") && report.contains("harmful crash"),
+        "{report}"
+    );
+    assert!(report.contains(" of 2 branch edges"), "{report}");
+}
+
 /// Each of the 12 slow branches would take the time limit of a minute several times, which is more than the budget.
 #[test]
 fn slow_inputs_wait_for_the_others() {

@@ -1,7 +1,7 @@
 //! Hash tables: the solver cannot invert a hash, so the hash functions of the standard containers pass their result through
 //! `dh_sym_hash`, which makes the first keys collide. A look-up then compares its key with each stored one.
 
-use super::origin::is_rust;
+use super::origin::{is_rust, rust_crate};
 use crate::ir::{self, Ir, Value, llvm};
 use llvm_sys::LLVMOpcode::LLVMRet;
 use llvm_sys::core::*;
@@ -9,7 +9,9 @@ use llvm_sys::core::*;
 fn is_container_hash(name: &str) -> bool {
     let has = |part| name.contains(part);
     if is_rust(name) {
-        return has("core..hash..sip..Hasher") && has("6finish");
+        // The hasher has one name in the legacy mangling scheme and another in v0.
+        let is_sip = has("core..hash..sip..Hasher") || rust_crate(name) == Some("core") && has("4core4hash3sip");
+        return is_sip && has("6finish");
     }
     match name.strip_prefix("_ZNKSt3__1") {
         Some(libcxx) => ["4hashI", "13__string_hashI", "18__string_view_hashI", "11__hash_implI"]

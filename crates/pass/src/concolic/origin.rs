@@ -71,7 +71,9 @@ pub fn of_function(function: Value) -> Origin {
         }
     };
     let file = text(LLVMGetDebugLocFilename);
-    if file.is_empty() && name.starts_with("_R") && BACKTRACE.iter().chain(&HELPERS).any(|part| name.contains(part)) {
+    let is_standard = matches!(rust_crate(&name), Some("core" | "alloc" | "std"));
+    let is_helper = name.starts_with("_R") && BACKTRACE.iter().chain(&HELPERS).any(|part| name.contains(part));
+    if file.is_empty() && (is_standard || is_helper) {
         return Origin::Library;
     }
     of_file(&text(LLVMGetDebugLocDirectory), &file)
@@ -89,6 +91,28 @@ pub fn of_instruction(instruction: Value, function: Origin) -> Origin {
 pub fn is_rust(name: &str) -> bool {
     let hash = name.len().checked_sub(20).and_then(|at| name.get(at..));
     name.starts_with("_R") || name.starts_with("_ZN") && hash.is_some_and(|h| h.starts_with("17h") && h.ends_with('E'))
+}
+
+/// The crate that defines a function, from a symbol in Rust's v0 mangling scheme. A trait's default method has none.
+pub fn rust_crate(name: &str) -> Option<&str> {
+    fn after_disambiguator(text: &str) -> Option<&str> {
+        text.strip_prefix('s')
+            .map_or(Some(text), |rest| Some(rest.split_once('_')?.1))
+    }
+    let mut rest = name.strip_prefix("_R")?;
+    loop {
+        rest = match rest.split_at_checked(1)? {
+            ("N", nested) => nested.get(1..)?,
+            ("I", generic) => generic,
+            ("M" | "X", implementation) => after_disambiguator(implementation)?,
+            ("C", root) => {
+                let root = after_disambiguator(root)?;
+                let (length, text) = root.split_at(root.find(|c: char| !c.is_ascii_digit())?);
+                return text.get(..length.parse().ok()?);
+            }
+            _ => return None,
+        };
+    }
 }
 
 /// Whether a function is only there for Rust's backtraces. A symbol that only ends in such a crate is a generic function that the
