@@ -2,8 +2,10 @@
 // Threads that share an object of POSIX shared memory through one mapping: memory like any other.
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 struct shared {
@@ -22,7 +24,12 @@ static void *count(void *p)
 
 int main(void)
 {
-    char name[] = "/deadheat-case";
+    // All programs on the machine share these names, and the builds of this case may run at the same time.
+    char name[48];
+    struct stat program;
+    if (stat("/proc/self/exe", &program))
+        return 1;
+    snprintf(name, sizeof name, "/deadheat-case-%lu", program.st_ino);
     int fd = shm_open(name, O_RDWR | O_CREAT, 0600);
     if (fd < 0 || ftruncate(fd, sizeof *shared))
         return 1;
