@@ -158,6 +158,28 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
 }
 
 #[test]
+fn a_stored_exhaustive_search_takes_nothing_from_a_share_and_is_kept() {
+    let source = SOURCE
+        .replace(
+            "pthread_t a, b;",
+            "pthread_t a, b; void *volatile block = malloc(96 << 20);",
+        )
+        .replace("long before", "for (int i = 0; i < 10; i++) add(0); long before");
+    let place = project_of("search-after-exhaustive", &source, false);
+    let run = |options: &[&str]| test(&place, &[&["--filter", "t3", "-j", "1"], options].concat());
+    let executions = |budget| {
+        let report = run(&["--effort", "exhaustive", "--budget", budget]);
+        report["tests"][0]["executions"]["count"].as_u64()
+    };
+    let before = executions("3s");
+    let (after_exhaustive, fresh) = (run(&[]), run(&["--cache", "empty"]));
+    assert_eq!(column(&after_exhaustive, "schedules"), column(&fresh, "schedules"));
+    // On a slow machine, the budget can end before the exhaustive search has a turn.
+    let after = executions("1s");
+    assert!(after.is_none() || after >= before, "{before:?}, then {after:?}");
+}
+
+#[test]
 fn a_test_without_a_footprint_is_searched_again_with_the_same_share() {
     let source = SOURCE.replace("#include <stdlib.h>", "#include <stdlib.h>\n#include <unistd.h>").replace(
         "pthread_t a, b;",

@@ -124,8 +124,10 @@ impl<'a> Hunter<'a> {
         }
     }
 
+    /// The exhaustive search that has come furthest: this hunt's, or a stored one that it did not continue.
     pub fn take_explorer(&mut self) -> Option<(Explorer, Cost)> {
-        self.planner.take_explorer().or(self.runs.journal.explorer.take())
+        let searches = [self.runs.journal.explorer.take(), self.planner.take_explorer()];
+        searches.into_iter().flatten().max_by_key(|(_, cost)| *cost)
     }
 
     /// Sets the deadline of the next work, unless the hunt must end.
@@ -418,12 +420,9 @@ impl<'a> Hunter<'a> {
         let mut late = self.late.take().filter(|_| reach == Reach::LateEdges);
         late.iter_mut().for_each(|late| late.follow(&self.planner));
         self.planner = late.unwrap_or_else(|| self.new_planner(reach, scope, first));
-        let stored = self
-            .runs
-            .journal
-            .explorer
-            .take_if(|_| scope == Scope::Whole && reach == Reach::All);
-        if let Some((explorer, cost)) = stored {
+        // A stored exhaustive search can have cost more than a whole share, and would leave nothing for the other searches.
+        let may_resume = scope == Scope::Whole && reach == Reach::All && self.purse.left().is_none();
+        if let Some((explorer, cost)) = self.runs.journal.explorer.take_if(|_| may_resume) {
             self.planner.resume(explorer, cost);
             self.purse.pay(cost);
         }
