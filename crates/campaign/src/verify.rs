@@ -11,7 +11,7 @@ use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
 use crate::session::Session;
 use crate::store::replay::pair_shown;
-use crate::store::{Execution, Store, StoreError, Verified};
+use crate::store::{Execution, Store, StoreError, Subject, Verified};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Outcome, Program, Stage, StageOptions, replay};
 use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
@@ -19,7 +19,7 @@ use deadheat_planner::Scope;
 use deadheat_report::finding::Access;
 use deadheat_report::names;
 use deadheat_report::verification::{Answer, Verification, needs_failure_search};
-use deadheat_report::{Finding, Notice, Trouble, cause};
+use deadheat_report::{Finding, Notice, Remaining, Trouble, cause};
 use deadheat_wire::record::Module;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -77,19 +77,21 @@ pub struct Target {
     execution: Option<Execution>,
     /// The runs that hunts made in that build.
     runs: u64,
+    /// Whether one of them is known to have passed.
+    had_passing_run: bool,
 }
 
 impl Target {
     /// The real finding with this id, in the latest build that showed it.
     pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
         let execution = store.execution(id, None)?;
+        let mut verified = store.verified().into_iter();
+        let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
+        // A verification replaces the notes of the hunt if only a library was rebuilt.
+        let had_passed_before = verified.as_ref().is_some_and(|verified| verified.had_passing_run);
         let (mut entries, (program, input)) = match (&execution, store.shown(id, None)?) {
             (Some(execution), Some(finding)) => (vec![finding], (execution.program, execution.input)),
-            _ => match store
-                .verified()
-                .into_iter()
-                .find(|v| v.entries[0].id.eq_ignore_ascii_case(id))
-            {
+            _ => match verified {
                 Some(verified) => (verified.entries, verified.input),
                 None => return Ok(None),
             },
@@ -103,12 +105,15 @@ impl Target {
             entries.extend(stored.extract_if(.., |finding| finding.cause == cause));
         }
         let (runs, _) = store.spent(program, input)?;
+        let stats = store.notes(Subject::Hunt(program, input))?.stats;
+        let has_passed = stats.schedules > 0 && !stats.remaining.contains(&Remaining::NoPassingRun);
         Ok(store.input(program, input)?.map(|input| Target {
             entries,
             unrelated: stored,
             input,
             execution,
             runs,
+            had_passing_run: had_passed_before || has_passed,
         }))
     }
 
@@ -268,6 +273,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         input: (input.program, input.hash()),
         fixed_after: None,
         is_reported: false,
+        had_passing_run: target.had_passing_run,
     };
     let record = |verified: &Verified, stale: &[&str]| {
         let store = Store::open(&options.store_directory(&program))?;
@@ -387,7 +393,10 @@ fn round(target: &Target, program: &Program, options: &Options) -> Result<Verifi
         Notice::StaticWarnings(_) | Notice::Fixed { .. } => false,
         _ => true,
     });
-    let result = Verification::of(&target.entries, &target.unrelated, target.runs, hunt.report);
+    let mut result = Verification::of(&target.entries, &target.unrelated, target.runs, hunt.report);
+    if target.had_passing_run && result.answer == Answer::NotReproduced && result.fails_in_every_run() {
+        result.answer = Answer::FailsAlways;
+    }
     match hunt.trouble {
         _ if result.answer != Answer::NotReproduced => Ok(result),
         Some(trouble) => Err(VerifyError::Trouble(trouble)),

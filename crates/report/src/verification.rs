@@ -8,7 +8,7 @@ use crate::location::synchronising_frame;
 use crate::notice::{BaselineNotice, Limit, Notice};
 use crate::stats::Stats;
 use crate::words::{self, count};
-use crate::{exit, verdict};
+use crate::{Remaining, exit, verdict};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ pub enum Answer {
     Unchanged,
     /// A new run shows it.
     StillThere,
-    /// Its failure now happens in every run.
+    /// Its failure, or a new one, now happens in every run.
     FailsAlways,
     /// No run showed it, but its functions have a new finding.
     Replaced,
@@ -143,6 +143,13 @@ impl Verification {
         }
     }
 
+    /// Whether the baseline runs of the new build fail, and no other schedule passes.
+    pub fn fails_in_every_run(&self) -> bool {
+        use BaselineNotice::{AllFail, ExitStatus};
+        let is_failure = |notice: &Notice| matches!(notice, Notice::Baseline(AllFail { .. } | ExitStatus { .. }));
+        self.stats.remaining.contains(&Remaining::NoPassingRun) && self.notices.iter().any(is_failure)
+    }
+
     /// The exit status.
     pub fn status(&self, require_complete: bool) -> u8 {
         match self.answer {
@@ -167,9 +174,9 @@ impl Verification {
         for notice in &self.notices {
             let _ = writeln!(text, "note: {notice}");
         }
-        let frequency = match self.before.share() {
-            // It turned up in the search, so no run was directed at it.
-            (_, ..=1) if self.runs_before > 1 => format!("at least once in {}", count(self.runs_before, "run")),
+        let frequency = match (self.before.hits, self.before.tries) {
+            // The report gives no rate for a single hit either.
+            (..=1, _) if self.runs_before > 1 => format!("at least once in {}", count(self.runs_before, "run")),
             (hits, tries) => format!("in {} of {}", hits.max(1), count(tries.max(1).into(), "run")),
         };
         let missed = format!(
@@ -183,7 +190,7 @@ impl Verification {
                 "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
             ),
             Answer::StillThere => writeln!(text, "{id}: still there"),
-            Answer::FailsAlways => writeln!(text, "{id}: still there: the program now fails in every baseline run"),
+            Answer::FailsAlways => writeln!(text, "{id}: not fixed: the program now fails in every baseline run"),
             Answer::Replaced => writeln!(text, "{id}: {missed}. But the same code has a new finding"),
             Answer::Unknown => writeln!(
                 text,

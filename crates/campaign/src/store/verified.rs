@@ -26,6 +26,9 @@ pub struct Verified {
     pub fixed_after: Option<u64>,
     /// Whether a hunt has reported it as fixed.
     pub is_reported: bool,
+    /// Whether a build with the bug had a run that passed.
+    #[serde(default)]
+    pub had_passing_run: bool,
 }
 
 impl Store {

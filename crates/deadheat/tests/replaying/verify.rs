@@ -22,9 +22,10 @@ fn build(place: &Place, first: &str, second: &str, check: &str) {
     place.build("subject", &source);
 }
 
-fn hunt(place: &Place, kind: &str) {
+fn hunt(place: &Place, kind: &str) -> String {
     let report = expect(place, 1, &format!("hunt {EFFORT} -- ./subject"));
     assert!(report.contains(kind), "{report}");
+    report
 }
 
 #[track_caller]
@@ -36,12 +37,13 @@ fn expect_still_there(place: &Place) {
 }
 
 #[track_caller]
-fn expect_fixed(place: &Place) {
+fn expect_fixed(place: &Place) -> String {
     let answer = expect(place, 0, &format!("verify F1 {EFFORT}"));
     assert!(
         answer.contains("F1: not reproduced in ") && answer.contains("(complete search); before, it showed "),
         "{answer}"
     );
+    answer
 }
 
 #[test]
@@ -66,6 +68,43 @@ fn a_race_is_fixed_only_by_a_common_lock() {
     expect_fixed(&place);
     let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
     assert!(next.contains("F1 is fixed"), "{next}");
+}
+
+#[test]
+fn a_fix_must_not_make_every_run_fail() {
+    let place = Place::new("verify-broken");
+    let locked = "LOCK(a); total = 1; UNLOCK(a);";
+    build(&place, "total = 1;", "total = 2;", "");
+    let report = hunt(&place, "data race");
+    for failure in ["assert(total == 3);", "return total;"] {
+        build(&place, locked, locked, failure);
+        let answer = expect(&place, 1, &format!("verify F1 {EFFORT}"));
+        assert!(answer.contains("F1: not fixed: the program now fails"), "{answer}");
+    }
+    build(&place, locked, locked, "");
+    let answer = expect_fixed(&place);
+    let rate = answer
+        .split("before, it showed ")
+        .nth(1)
+        .unwrap()
+        .lines()
+        .next()
+        .unwrap();
+    assert!(report.contains(&format!("reproduced {rate}")), "{report}{answer}");
+}
+
+#[test]
+fn a_fix_is_not_blamed_for_a_failure_that_the_program_always_had() {
+    let place = Place::new("verify-always-failed");
+    let locked = "LOCK(a); total = 1; UNLOCK(a);";
+    build(&place, "total = 1;", "total = 2;", "return 2;");
+    hunt(&place, "data race");
+    build(&place, locked, locked, "return 2;");
+    let answer = expect(&place, 0, &format!("verify F1 {EFFORT}"));
+    assert!(
+        answer.contains("F1: not reproduced in ") && answer.contains("INCOMPLETE"),
+        "{answer}"
+    );
 }
 
 #[test]
