@@ -205,6 +205,11 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// Operations of a generated test that blocked in every run. A notice names them.
+    BlockedOperations {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
@@ -245,6 +250,7 @@ impl Remaining {
             | (Some(TooFewThreads { count }), TooFewThreads { count: more })
             | (Some(ChangedLibraries { count }), ChangedLibraries { count: more })
             | (Some(UncheckedOutput { count }), UncheckedOutput { count: more })
+            | (Some(BlockedOperations { count }), BlockedOperations { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

@@ -223,6 +223,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::UnprovenScenarios { count: n } => {
             format!("{} whose failure or race is not proven", count(n.into(), "scenario"))
         }
+        Remaining::BlockedOperations { count: n } => format!("{} that never returned", count(n.into(), "operation")),
         Remaining::NotExhaustive { count: 1 } => "the executions that require-exhaustive demands".into(),
         Remaining::NotExhaustive { count: n } => format!("the executions that require-exhaustive demands of {n} tests"),
     };
@@ -255,6 +256,9 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::ScenariosAfterFinding => "fix or exempt the finding, and run the test again",
         Remaining::FailingScenarios { .. } => {
             "see the notes: either an operation of the test is wrong, or the structure fails in one thread"
+        }
+        Remaining::BlockedOperations { .. } => {
+            "check whether the operations in the notes hang; if they only wait, list one that wakes them, or add `.may_block`"
         }
         Remaining::UnprovenScenarios { .. } => "run the test again with another --seed",
         // Whatever else is left then may well be a consequence.

@@ -211,6 +211,15 @@ fn each_bug_is_found(place: &Place) {
         status == 0 && report.contains("while its thread holds a guard"),
         "{report}"
     );
+    for name in ["never_returns", "named_never_returns"] {
+        let (_, report) = test(name, "quick");
+        assert!(
+            report.contains("1 incomplete") && report.contains("no call of `push` returned"),
+            "{report}"
+        );
+    }
+    let (_, report) = test("may_never_return", "quick");
+    assert!(report.contains("1 clean"), "{report}");
     let (_, report) = test("serial_panic", "quick");
     assert!(
         report.contains("1 failed by itself") && report.contains("`pop()` panics: it is empty"),

@@ -38,6 +38,8 @@ pub enum GeneratedNotice {
     VaryingResults(Vec<String>),
     /// The results of these operations depend on the numbers that a library gives to threads.
     ThreadNumbers(Vec<String>),
+    /// These operations were called, and returned in no run.
+    NeverReturned(Vec<String>),
     /// No two threads can use its handles.
     NoScenario,
 }
@@ -68,6 +70,7 @@ impl fmt::Display for GeneratedNotice {
                 "the results of `{}` can depend on thread numbers; a scenario in which they do was checked for everything except its results",
                 operations.join("`, `")
             ),
+            GeneratedNotice::NeverReturned(operations) => write!(f, "no call of `{}` returned in any run", operations.join("`, `")),
             GeneratedNotice::NoScenario => f.write_str("a generated test has no scenario with two threads; list operations for both handles, or make one cloneable"),
         }
     }

@@ -201,6 +201,7 @@ impl<'a> Driver<'a> {
             });
         }
         search.deferred.iter().for_each(|lead| self.leads.defer(lead));
+        self.omissions.returns.add(&search.returns);
         self.has_assumed |= search.has_assumed;
         self.runs_before_lead = self.runs_before_lead.saturating_sub(search.searched.runs);
         self.known.add(&search.searched)
@@ -259,6 +260,11 @@ impl<'a> Driver<'a> {
                     let probes = self.searcher().probe(&candidates)?;
                     for (scenario, failure) in &probes.failures {
                         self.fails_serially(scenario, failure);
+                    }
+                    for probe in &probes.probes {
+                        for (history, _) in &probe.runs {
+                            self.omissions.returns.add_run(&probe.scenario, history);
+                        }
                     }
                     self.leads.add_probed(probes.probes.iter().filter_map(Lead::of_probe));
                     self.omissions.constructors.extend(probes.failing_constructors);
@@ -486,6 +492,12 @@ impl<'a> Driver<'a> {
         } else if is_finished && self.counts.tried == 0 {
             notices.push(GeneratedNotice::NoScenario);
             self.leave(Remaining::Error);
+        }
+        let blocked = self.omissions.returns.never_returned(test);
+        if !self.has_finding && !blocked.is_empty() {
+            let count = blocked.len() as u32;
+            self.leave(Remaining::BlockedOperations { count });
+            notices.push(GeneratedNotice::NeverReturned(blocked));
         }
         if self.stage.interrupted() {
             self.leave(Remaining::Interrupted);

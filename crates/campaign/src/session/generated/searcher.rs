@@ -1,6 +1,7 @@
 //! Makes the runs of probes and of the search of one scenario.
 
 use super::lead::{Lead, Sign, Urgency};
+use super::omissions::Returns;
 use crate::findings::scenario::violation;
 use crate::options::Options;
 use crate::predict::detection::{self, Detection, Examined, Passes};
@@ -49,6 +50,7 @@ pub(super) struct Search {
     pub has_assumed: bool,
     /// Runs that a limit stopped.
     pub inconclusive: u32,
+    pub returns: Returns,
 }
 
 impl Search {
@@ -230,6 +232,9 @@ impl Searcher<'_> {
             let history = execution
                 .map(|(history, _)| history)
                 .filter(|_| !run.records.ended_early);
+            if let Some(history) = &history {
+                result.returns.add_run(scenario, history);
+            }
             let has_news = search.apply(history.as_ref(), cost);
             // Detection cannot see a use of a freed block that is ordered after the `free`.
             if has_news && result.lead.is_none() && detection.plan.extension.weak.is_none() && !run.records.ended_early

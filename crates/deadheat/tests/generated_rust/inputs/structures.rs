@@ -206,6 +206,29 @@ fn serial_panic() {
         .run();
 }
 
+/// `push` locks the mutex twice, so serial runs hang in the same way as concurrent ones.
+fn relocking_stack() -> Test<Mutex<Vec<u8>>> {
+    let push = |stack: &Mutex<Vec<u8>>| stack.lock().unwrap().push(stack.lock().unwrap().len() as u8);
+    Test::new(|| Mutex::new(Vec::new()))
+        .op("push", push)
+        .op("pop", |stack| stack.lock().unwrap().pop())
+}
+
+#[test]
+fn never_returns() {
+    relocking_stack().run();
+}
+
+#[test]
+fn named_never_returns() {
+    relocking_stack().scenario("push() | pop()").run();
+}
+
+#[test]
+fn may_never_return() {
+    relocking_stack().may_block("push").run();
+}
+
 /// It wakes a waiter only for the first free permit.
 struct Semaphore(Mutex<u8>, Condvar);
 struct Permit(&'static Semaphore);
