@@ -1,6 +1,7 @@
 //! The answer of `deadheat verify`: whether a rebuilt program still has a finding.
 
 use crate::cause::{Group, is_same_bug};
+use crate::completeness::Remaining;
 use crate::document::Report;
 use crate::finding::{Finding, Frame};
 use crate::frame::user_frame;
@@ -8,7 +9,7 @@ use crate::location::synchronising_frame;
 use crate::notice::{BaselineNotice, Limit, Notice};
 use crate::stats::Stats;
 use crate::words::{self, count};
-use crate::{Remaining, exit, verdict};
+use crate::{exit, verdict};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use serde::Serialize;
 use std::collections::BTreeSet;
