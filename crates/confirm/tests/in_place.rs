@@ -516,7 +516,9 @@ fn the_tests_of_an_executable_share_their_constructors() {
 
 #[test]
 fn a_long_start_up_that_keeps_a_file_open_is_made_once() {
+    // Only a start-up of 2 ms gets a checkpoint. The chain of dependent operations takes over 60 million cycles on any processor.
     let start = r#"printf("start"); fflush(stdout); fd = open("data", O_RDONLY); read(fd, name, 1);
+        unsigned long x = 1; for (int i = 0; i < 12000000; i++) { x = x * x + 12345; x ^= x >> 7; asm volatile("" : "+r"(x)); }
         for (int i = 0; i < 50; i++) { p = malloc(1 << 20); memset(p, i, 1 << 20); free(p); } p = calloc(1, 1)"#;
     let [one, other] = [
         "read(fd, p, 1); putchar(*p); fflush(stdout)",
