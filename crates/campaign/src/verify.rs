@@ -14,7 +14,7 @@ use crate::store::replay::pair_shown;
 use crate::store::{Execution, Store, StoreError, Subject, Verified};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Outcome, Program, Stage, StageOptions, replay};
-use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
+use deadheat_model::{AccessKind, FindingKind, HarmKind, SiteKind, Verdict};
 use deadheat_planner::Scope;
 use deadheat_report::finding::Access;
 use deadheat_report::names;
@@ -82,14 +82,22 @@ pub struct Target {
 }
 
 impl Target {
-    /// The real finding with this id, in the latest build that showed it.
+    /// The real finding with this id, in the latest build that showed it. A wrong fix can leave a plain crash under the same id.
+    /// That says less about the bug, so the build that was verified before takes its place.
     pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
-        let execution = store.execution(id, None)?;
         let mut verified = store.verified().into_iter();
         let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
         // A verification replaces the notes of the hunt if only a library was rebuilt.
         let had_passed_before = verified.as_ref().is_some_and(|verified| verified.had_passing_run);
-        let (mut entries, (program, input)) = match (&execution, store.shown(id, None)?) {
+        let is_crash = store
+            .shown(id, None)?
+            .is_some_and(|latest| latest.kind == FindingKind::Crash);
+        let build = verified
+            .as_ref()
+            .and_then(|verified| verified.old_program)
+            .filter(|_| is_crash);
+        let execution = store.execution(id, build)?;
+        let (mut entries, (program, input)) = match (&execution, store.shown(id, build)?) {
             (Some(execution), Some(finding)) => (vec![finding], (execution.program, execution.input)),
             _ => match verified {
                 Some(verified) => (verified.entries, verified.input),
@@ -274,6 +282,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         fixed_after: None,
         is_reported: false,
         had_passing_run: target.had_passing_run,
+        old_program: Some(target.input.program),
     };
     let record = |verified: &Verified, stale: &[&str]| {
         let store = Store::open(&options.store_directory(&program))?;
@@ -394,8 +403,8 @@ fn round(target: &Target, program: &Program, options: &Options) -> Result<Verifi
         _ => true,
     });
     let mut result = Verification::of(&target.entries, &target.unrelated, target.runs, hunt.report);
-    if target.had_passing_run && result.answer == Answer::NotReproduced && result.fails_in_every_run() {
-        result.answer = Answer::FailsAlways;
+    if target.had_passing_run {
+        result.require_passing_run();
     }
     match hunt.trouble {
         _ if result.answer != Answer::NotReproduced => Ok(result),

@@ -144,11 +144,14 @@ impl Verification {
         }
     }
 
-    /// Whether the baseline runs of the new build fail, and no other schedule passes.
-    pub fn fails_in_every_run(&self) -> bool {
-        use BaselineNotice::{AllFail, ExitStatus};
-        let is_failure = |notice: &Notice| matches!(notice, Notice::Baseline(AllFail { .. } | ExitStatus { .. }));
-        self.stats.remaining.contains(&Remaining::NoPassingRun) && self.notices.iter().any(is_failure)
+    /// Takes into account that the old build had a run that passed. A new build that has none is not fixed, however it fails.
+    pub fn require_passing_run(&mut self) {
+        // A crash in every run only resembles the old bug, which depended on the schedule.
+        let is_crash = self.now.as_ref().is_some_and(|now| now.kind == FindingKind::Crash);
+        let has_no_other_bug = self.answer == Answer::NotReproduced || self.answer == Answer::StillThere && is_crash;
+        if has_no_other_bug && self.stats.remaining.contains(&Remaining::NoPassingRun) {
+            self.answer = Answer::FailsAlways;
+        }
     }
 
     /// The exit status.

@@ -94,6 +94,24 @@ fn a_fix_must_not_make_every_run_fail() {
 }
 
 #[test]
+fn a_wrong_fix_does_not_change_what_the_next_is_compared_with() {
+    let place = Place::new("verify-twice");
+    let split = "LOCK(a); int seen = total; UNLOCK(a); LOCK(a); total = seen + 1; UNLOCK(a);";
+    let (whole, check) = ("LOCK(a); total++; UNLOCK(a);", "assert(total == 2);");
+    build(&place, split, split, check);
+    hunt(&place, "atomicity violation");
+    let hangs = format!("LOCK(b); LOCK(b); {check}");
+    for (second, check) in [("", check), ("", check), (whole, &hangs)] {
+        build(&place, whole, second, check);
+        let answer = expect(&place, 1, &format!("verify F1 {EFFORT}"));
+        assert!(answer.contains("F1 was: atomicity violation"), "{answer}");
+        assert!(answer.contains("F1: not fixed: the program now fails"), "{answer}");
+    }
+    build(&place, whole, whole, check);
+    expect_fixed(&place);
+}
+
+#[test]
 fn a_fix_is_not_blamed_for_a_failure_that_the_program_always_had() {
     let place = Place::new("verify-always-failed");
     let locked = "LOCK(a); total = 1; UNLOCK(a);";
