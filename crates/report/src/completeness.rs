@@ -39,6 +39,16 @@ pub struct Search {
     pub schedules_reused: u32,
     /// Tests whose search was skipped, because nothing that it depended on has changed.
     pub tests_reused: u32,
+    /// Searches that their budget ended.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub ended_by_budget: u32,
+    /// Searches that `--runs` ended.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub ended_by_runs: u32,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// How far a hunt was asked to search.
@@ -205,7 +215,7 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
-    /// Operations of a generated test that blocked in every run. A notice names them.
+    /// Operations of a generated test that appear to hang without concurrency. A notice names them.
     BlockedOperations {
         /// How many.
         count: u32,

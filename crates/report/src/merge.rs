@@ -123,7 +123,11 @@ impl Search {
             operations_skipped,
             schedules_reused,
             tests_reused,
+            ended_by_budget,
+            ended_by_runs,
         } = later;
+        self.ended_by_budget += ended_by_budget;
+        self.ended_by_runs += ended_by_runs;
         self.edges_shared += edges_shared;
         self.edges_in_runtime += edges_in_runtime;
         self.operations_skipped += operations_skipped;

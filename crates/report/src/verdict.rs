@@ -223,7 +223,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::UnprovenScenarios { count: n } => {
             format!("{} whose failure or race is not proven", count(n.into(), "scenario"))
         }
-        Remaining::BlockedOperations { count: n } => format!("{} that never returned", count(n.into(), "operation")),
+        Remaining::BlockedOperations { count: n } => format!("{} that stayed blocked", count(n.into(), "operation")),
         Remaining::NotExhaustive { count: 1 } => "the executions that require-exhaustive demands".into(),
         Remaining::NotExhaustive { count: n } => format!("the executions that require-exhaustive demands of {n} tests"),
     };
@@ -232,6 +232,9 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
 
 pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
+    // A suite is not stopped when one of its tests is.
+    let is_out_of_runs = stats.stopped == Some(Stop::Tries) || stats.search.ended_by_runs > 0;
+    let is_cut = stats.stopped.is_some() || is_out_of_runs || stats.search.ended_by_budget > 0;
     match reason {
         Remaining::DetectionLimit => "use a smaller input (--verbose names the limit)",
         Remaining::BoundedRuns => "give the program arguments with which it ends, or a client (--with)",
@@ -281,10 +284,10 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         }
         Remaining::NotExhaustive { .. } => "use --effort exhaustive",
         // The search has ended by itself: it leaves some edges after a finding, and those that it could not reach again.
-        Remaining::UntestedEdges { .. } if stats.stopped.is_none() && stats.price.is_none() => {
+        Remaining::UntestedEdges { .. } if !is_cut && stats.price.is_none() => {
             "fix any finding, and hunt again with another --seed"
         }
-        _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
+        _ if is_out_of_runs => "raise --runs, or use --budget instead",
         _ => "hunt again with a larger --budget",
     }
 }
@@ -344,5 +347,16 @@ mod tests {
     #[test]
     fn a_command_that_does_not_hunt_claims_nothing() {
         assert_eq!(line(&Stats::default()), None);
+    }
+
+    #[test]
+    fn another_seed_is_advised_only_if_no_search_was_cut() {
+        let edges = Remaining::UntestedEdges { count: 2 };
+        let mut suite = hunt(vec![edges]);
+        assert!(next_step(edges, &suite).contains("another --seed"));
+        suite.search.ended_by_budget = 1;
+        assert_eq!(next_step(edges, &suite), "hunt again with a larger --budget");
+        (suite.search.ended_by_budget, suite.search.ended_by_runs) = (0, 1);
+        assert!(next_step(edges, &suite).starts_with("raise --runs"));
     }
 }

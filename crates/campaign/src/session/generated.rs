@@ -3,6 +3,7 @@
 //! The search of a scenario is cheap and proves nothing. When a run shows something, the scenario is shrunk, and an ordinary hunt follows
 //! that lead. The scenario is a part of the plan, so findings belong to the test's own input, and replay like any other.
 
+mod blocking;
 mod driver;
 mod lead;
 mod leads;

@@ -218,8 +218,17 @@ fn each_bug_is_found(place: &Place) {
             "{report}"
         );
     }
-    let (_, report) = test("may_never_return", "quick");
-    assert!(report.contains("1 clean"), "{report}");
+    for name in ["hangs_in_some_states", "named_hangs_in_some_states"] {
+        let (_, report) = test(name, "quick");
+        assert!(
+            report.contains("1 incomplete") && report.contains("`trim` blocks in a serial run of"),
+            "{report}"
+        );
+    }
+    for name in ["may_never_return", "waits_with_a_lock"] {
+        let (_, report) = test(name, "quick");
+        assert!(report.contains("1 clean"), "{report}");
+    }
     let (_, report) = test("serial_panic", "quick");
     assert!(
         report.contains("1 failed by itself") && report.contains("`pop()` panics: it is empty"),

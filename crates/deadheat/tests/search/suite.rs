@@ -397,6 +397,15 @@ fn a_run_that_has_printed_a_failed_check_is_finished_although_the_share_is_spent
 }
 
 #[test]
+fn the_advice_of_a_suite_names_the_limit_that_ended_its_searches() {
+    let place = project("search-advice", false);
+    // No machine finishes a search in this time.
+    let output = place.tool(&["test", ".", "--budget", "1ms"]).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("--budget") && !text.contains("--seed"), "{text}");
+}
+
+#[test]
 fn tests_of_a_build_system_print_no_backtraces() {
     let check = r#"assert(*getenv("RUST_BACKTRACE") == '0'); pthread_t a, b;"#;
     let place = project_of("search-backtraces", &SOURCE.replace("pthread_t a, b;", check), false);

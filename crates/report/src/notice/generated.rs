@@ -40,6 +40,15 @@ pub enum GeneratedNotice {
     ThreadNumbers(Vec<String>),
     /// These operations were called, and returned in no run.
     NeverReturned(Vec<String>),
+    /// An operation blocks in serial runs of some states, holds up another, and was never woken.
+    NeverWoken {
+        /// The operation.
+        operation: String,
+        /// The one that blocked after it.
+        behind: String,
+        /// A scenario that shows it.
+        scenario: String,
+    },
     /// No two threads can use its handles.
     NoScenario,
 }
@@ -69,6 +78,10 @@ impl fmt::Display for GeneratedNotice {
                 f,
                 "the results of `{}` can depend on thread numbers; a scenario in which they do was checked for everything except its results",
                 operations.join("`, `")
+            ),
+            GeneratedNotice::NeverWoken { operation, behind, scenario } => write!(
+                f,
+                "`{operation}` blocks in a serial run of `{scenario}`, and `{behind}` then blocks too; no call woke it in any serial run"
             ),
             GeneratedNotice::NeverReturned(operations) => write!(f, "no call of `{}` returned in any run", operations.join("`, `")),
             GeneratedNotice::NoScenario => f.write_str("a generated test has no scenario with two threads; list operations for both handles, or make one cloneable"),

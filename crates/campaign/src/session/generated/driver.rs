@@ -218,10 +218,18 @@ impl<'a> Driver<'a> {
         } else {
             LONG_PATIENCE
         };
-        let is_valid = scenario.is_valid(&self.test.description);
-        if let Some(failure) = is_valid.then(|| self.searcher().serial_failure(scenario)).flatten() {
-            self.fails_serially(scenario, &failure);
-            return Ok(());
+        let test = &self.test.description;
+        match scenario.is_valid(test).then(|| self.searcher().serial_runs(scenario)) {
+            Some(Err(failure)) => {
+                self.fails_serially(scenario, &failure);
+                return Ok(());
+            }
+            Some(Ok(runs)) => {
+                for history in runs.iter() {
+                    self.omissions.returns.add_serial_run(scenario, history, test);
+                }
+            }
+            None => {}
         }
         let tried = self.counts.tried;
         while let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() {
@@ -263,7 +271,8 @@ impl<'a> Driver<'a> {
                     }
                     for probe in &probes.probes {
                         for (history, _) in &probe.runs {
-                            self.omissions.returns.add_run(&probe.scenario, history);
+                            let test = &self.test.description;
+                            self.omissions.returns.add_serial_run(&probe.scenario, history, test);
                         }
                     }
                     self.leads.add_probed(probes.probes.iter().filter_map(Lead::of_probe));
@@ -493,11 +502,10 @@ impl<'a> Driver<'a> {
             notices.push(GeneratedNotice::NoScenario);
             self.leave(Remaining::Error);
         }
-        let blocked = self.omissions.returns.never_returned(test);
-        if !self.has_finding && !blocked.is_empty() {
-            let count = blocked.len() as u32;
+        let (count, hanging) = self.omissions.returns.hanging(test);
+        if !self.has_finding && count > 0 {
             self.leave(Remaining::BlockedOperations { count });
-            notices.push(GeneratedNotice::NeverReturned(blocked));
+            notices.extend(hanging);
         }
         if self.stage.interrupted() {
             self.leave(Remaining::Interrupted);

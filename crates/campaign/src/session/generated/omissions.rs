@@ -1,42 +1,11 @@
 //! What the search of a generated test has left out, and the notices that say so.
 
+use super::blocking::Returns;
 use deadheat_api::protocol::description::Description;
-use deadheat_api::protocol::history::{History, Outcome, SKIPPED};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_confirm::{GeneratedTest, Stage, Variation};
 use deadheat_report::notice::GeneratedNotice;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The operations that have blocked, and those that have returned. Serial runs explain a call that always blocks, so it is no finding.
-#[derive(Debug, Default)]
-pub(super) struct Returns {
-    blocked: BTreeSet<usize>,
-    returned: BTreeSet<usize>,
-}
-
-impl Returns {
-    pub fn add_run(&mut self, scenario: &Scenario, history: &History) {
-        for ((_, call), entry) in scenario.calls().zip(&history.entries) {
-            match &entry.outcome {
-                Outcome::Pending => _ = self.blocked.insert(call.operation),
-                Outcome::Returned(result) if result != SKIPPED => _ = self.returned.insert(call.operation),
-                _ => {}
-            }
-        }
-    }
-
-    pub fn add(&mut self, other: &Returns) {
-        self.blocked.extend(&other.blocked);
-        self.returned.extend(&other.returned);
-    }
-
-    /// The names of the operations that have only blocked, although the test does not allow that.
-    pub fn never_returned(&self, test: &Description) -> Vec<String> {
-        let operations = self.blocked.difference(&self.returned).map(|at| &test.operations[*at]);
-        let unexpected = operations.filter(|operation| !operation.may_block);
-        unexpected.map(|operation| operation.name.clone()).collect()
-    }
-}
+use std::collections::BTreeMap;
 
 /// See the module.
 #[derive(Debug, Default)]

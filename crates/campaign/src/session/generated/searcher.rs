@@ -1,12 +1,13 @@
 //! Makes the runs of probes and of the search of one scenario.
 
+use super::blocking::Returns;
 use super::lead::{Lead, Sign, Urgency};
-use super::omissions::Returns;
 use crate::findings::scenario::violation;
 use crate::options::Options;
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::site_index::SiteIndex;
 use crate::search::{scripted, summary, weak};
+use deadheat_api::protocol::check::SerialRuns;
 use deadheat_api::protocol::check::Verdict;
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::scenario::Scenario;
@@ -173,10 +174,14 @@ impl Searcher<'_> {
 
     /// How the serial runs of a scenario fail, if they do.
     pub fn serial_failure(&self, scenario: &Scenario) -> Option<String> {
-        match self.stage.serial(self.test).all(scenario) {
-            Some(runs) => self.panic(scenario, runs.iter()),
-            None => Some("a serial run crashes or does not end".into()),
-        }
+        self.serial_runs(scenario).err()
+    }
+
+    /// The serial runs of a scenario, or how they fail.
+    pub fn serial_runs(&self, scenario: &Scenario) -> Result<SerialRuns, String> {
+        let runs = self.stage.serial(self.test).all(scenario);
+        let runs = runs.ok_or("a serial run crashes or does not end")?;
+        self.panic(scenario, runs.iter()).map_or(Ok(runs), Err)
     }
 
     /// Searches a scenario until a run shows a sign that is to be followed at once.

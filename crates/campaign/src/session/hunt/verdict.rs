@@ -53,6 +53,7 @@ impl Subject<'_> {
             () if self.options.runs.is_some() => Some(Stop::Tries),
             () => Some(Stop::Budget),
         };
+        let [ended_by_budget, ended_by_runs] = [Stop::Budget, Stop::Tries].map(|stop| (stopped == Some(stop)).into());
         let mut stats = Stats {
             runs: self.stage.runs(),
             schedules: phase.schedules,
@@ -84,6 +85,8 @@ impl Subject<'_> {
                 occurrences_tested: progress.edges.occurrences_tested,
                 edges_in_runtime: progress.edges.in_runtime,
                 operations_skipped: progress.edges.operations_skipped,
+                ended_by_budget,
+                ended_by_runs,
                 ..Search::default()
             },
             ..Stats::default()

@@ -224,6 +224,44 @@ fn named_never_returns() {
     relocking_stack().scenario("push() | pop()").run();
 }
 
+/// `trim` locks the mutex twice, but only if the stack is not empty.
+fn trimmed_stack() -> Test<Mutex<Vec<u8>>> {
+    let trim = |stack: &Mutex<Vec<u8>>| {
+        let items = stack.lock().unwrap();
+        if !items.is_empty() {
+            stack.lock().unwrap().clear();
+        }
+    };
+    Test::new(|| Mutex::new(Vec::new()))
+        .op("push", |stack| stack.lock().unwrap().push(1))
+        .op("trim", trim)
+}
+
+#[test]
+fn hangs_in_some_states() {
+    trimmed_stack().run();
+}
+
+#[test]
+fn named_hangs_in_some_states() {
+    trimmed_stack().scenario("push() | trim() | push()").run();
+}
+
+/// `receive` holds the receiver's lock while it waits, so `poll` blocks behind it until `send` wakes it.
+#[test]
+fn waits_with_a_lock() {
+    let make = || {
+        let (sender, receiver) = std::sync::mpsc::channel::<u8>();
+        (sender, Mutex::new(receiver))
+    };
+    Test::new(make)
+        .op("send", |channel| channel.0.send(1).is_ok())
+        .op("receive", |channel| channel.1.lock().unwrap().recv().ok())
+        .op("poll", |channel| channel.1.lock().unwrap().try_recv().ok())
+        .ignore_results()
+        .run();
+}
+
 #[test]
 fn may_never_return() {
     relocking_stack().may_block("push").run();
