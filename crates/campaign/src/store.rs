@@ -12,6 +12,7 @@ mod explorations;
 mod import;
 mod libraries;
 mod measurements;
+mod lock;
 mod migrations;
 mod notes;
 mod numbering;
@@ -82,7 +83,7 @@ pub struct Store {
     connection: Connection,
     directory: Option<PathBuf>,
     /// Held while the store is open for writing.
-    _lock: Option<File>,
+    _lock: Option<lock::Lock>,
     /// What the user should know of its state.
     pub warnings: Vec<String>,
     /// The numbers of the labels that were given through this connection.
@@ -222,6 +223,7 @@ impl Store {
             Err(error) => return unwritable(error),
         };
         lock_for(&lock, directory)?;
+        let lock = lock::Lock(lock);
         let mut warnings = Vec::new();
         let connection = match open_file(&directory.join(FILE), steps) {
             Ok(Opened::Sound(connection)) => connection,
