@@ -83,19 +83,23 @@ pub struct Target {
 
 impl Target {
     /// The real finding with this id, in the latest build that showed it. A wrong fix can leave a plain crash under the same id.
-    /// That says less about the bug, so the build that was verified before takes its place.
+    /// That says less about the bug, so with the same input, the build that was verified before takes its place.
     pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
         let mut verified = store.verified().into_iter();
         let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
         // A verification replaces the notes of the hunt if only a library was rebuilt.
         let had_passed_before = verified.as_ref().is_some_and(|verified| verified.had_passing_run);
-        let is_crash = store
-            .shown(id, None)?
-            .is_some_and(|latest| latest.kind == FindingKind::Crash);
+        let latest = store.shown(id, None)?.zip(store.execution(id, None)?);
         let build = verified
             .as_ref()
-            .and_then(|verified| verified.old_program)
-            .filter(|_| is_crash);
+            .zip(latest)
+            .and_then(|(verified, (finding, execution))| {
+                let has_become_crash =
+                    finding.kind == FindingKind::Crash && verified.entries[0].kind != FindingKind::Crash;
+                verified
+                    .old_program
+                    .filter(|_| has_become_crash && execution.input == verified.input.1)
+            });
         let execution = store.execution(id, build)?;
         let (mut entries, (program, input)) = match (&execution, store.shown(id, build)?) {
             (Some(execution), Some(finding)) => (vec![finding], (execution.program, execution.input)),
