@@ -16,7 +16,7 @@ mod pairs;
 mod pauses;
 mod search;
 
-pub use pairs::{Paths, Probe};
+pub use pairs::{Paths, Probe, is_overtaken};
 pub use search::{Known, Patience, ScenarioRun, ScenarioSearch, Searched};
 
 use crate::effort::Effort;

@@ -68,7 +68,7 @@ impl Probe {
 }
 
 /// Whether another call began during this one.
-fn is_overtaken(run: &History, call: usize) -> bool {
+pub fn is_overtaken(run: &History, call: usize) -> bool {
     let own = &run.entries[call];
     run.entries
         .iter()

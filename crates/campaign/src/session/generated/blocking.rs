@@ -1,8 +1,9 @@
 //! Finds the operations of a generated test that hang without concurrency. Serial runs explain such a call, so it is no finding.
 
 use deadheat_api::protocol::description::Description;
-use deadheat_api::protocol::history::{Entry, History, Outcome, SKIPPED};
+use deadheat_api::protocol::history::{History, Outcome, SKIPPED};
 use deadheat_api::protocol::scenario::Scenario;
+use deadheat_planner::scenarios::is_overtaken;
 use deadheat_report::notice::GeneratedNotice;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Returns {
     blocked: BTreeSet<usize>,
     returned: BTreeSet<usize>,
-    /// The operations that have stayed blocked in a serial run although no other call was under way.
+    /// The operations that were the first to stay blocked in a serial run.
     blocked_first: BTreeSet<usize>,
     /// For such an operation and another that then blocked too, the first scenario that showed it.
     blocked_behind: BTreeMap<(usize, usize), Scenario>,
@@ -34,9 +35,8 @@ impl Returns {
     pub fn add_serial_run(&mut self, scenario: &Scenario, history: &History, test: &Description) {
         self.add_run(scenario, history);
         let calls = || scenario.calls().map(|(_, call)| call.operation).zip(&history.entries);
-        let is_woken = |own: &Entry| calls().any(|(_, other)| own.called < other.called && other.called < own.returned);
-        let woken = calls().filter(|(_, entry)| is_woken(entry));
-        self.woken.extend(woken.map(|(operation, _)| operation));
+        let woken = calls().enumerate().filter(|(call, _)| is_overtaken(history, *call));
+        self.woken.extend(woken.map(|(_, (operation, _))| operation));
 
         let mut pending = Vec::from_iter(calls().filter(|(_, entry)| entry.outcome == Outcome::Pending));
         pending.sort_by_key(|(_, entry)| entry.called);
