@@ -1,7 +1,7 @@
 //! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, mypy on the
 //! Python, and the check of the runtime's borrows.
 //!
-//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
+//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt is told not to follow modules, and
 //! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
 
 mod borrows;
@@ -10,14 +10,13 @@ mod exempt;
 mod passed;
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use crate::queue::{self, Queue, Status, Task};
 use crate::{Outcome, dependencies, layout, process};
 use exempt::Exempt;
-use passed::Passed;
 
 pub use clippy::cargo_with_clippy;
 
@@ -46,7 +45,6 @@ pub fn run(arguments: &[String]) -> Outcome {
 /// The checks, with the files that they apply to.
 pub struct Lint {
     new_files: BTreeSet<String>,
-    rustfmt: PathBuf,
 }
 
 impl Lint {
@@ -58,23 +56,13 @@ impl Lint {
         install_components()?;
         dependencies::for_lint()?;
         let new_files = Exempt::read(&root)?.new_files(files)?;
-        // It is started for each file, and rustup's proxy would take longer than the formatting.
-        let direct = Path::new(env!("CARGO")).with_file_name("rustfmt");
-        let rustfmt = if direct.is_file() { direct } else { "rustfmt".into() };
-        Ok(Lint { new_files, rustfmt })
+        Ok(Lint { new_files })
     }
 
     /// All checks but clippy.
     pub fn tasks(&self) -> Vec<Task<'_>> {
         vec![
-            Task::new("lint rustfmt", || {
-                let passed = match Passed::open("rustfmt", &mut Command::new(&self.rustfmt), "rustfmt.toml") {
-                    Ok(passed) => passed,
-                    Err(error) => return Status::Failed(format!("{error}\n")),
-                };
-                let problem = |file: &String| check_format(&self.rustfmt, &passed, file).err();
-                Status::of_problems(self.new_files.iter().filter_map(problem))
-            }),
+            Task::new("lint rustfmt", || check_format(&self.new_files)),
             Task::new("lint mypy", || Status::of_command(&mut mypy())),
             Task::new("lint borrows", || Status::of_problems(borrows::check().err())),
         ]
@@ -107,17 +95,15 @@ fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String
     Ok(())
 }
 
-fn check_format(rustfmt: &Path, passed: &Passed, file: &str) -> Result<(), String> {
-    let path = layout::root().join(file);
-    let unreadable = |error: std::io::Error| format!("{file}: {error}\n");
-    let mut rustfmt = Command::new(rustfmt);
-    rustfmt.args(["--edition", "2024"]).current_dir(layout::root());
-    rustfmt.stdin(File::open(&path).map_err(unreadable)?);
-    let text = fs::read_to_string(&path).map_err(unreadable)?;
-    passed.check(&text, || match process::output(&mut rustfmt).as_ref() == Ok(&text) {
-        true => Ok(()),
-        false => Err(format!("{file} is not formatted; run: rustfmt --edition 2024 {file}\n")),
-    })
+/// Checks these files, and not the modules that they declare.
+fn check_format(files: &BTreeSet<String>) -> Status {
+    let mut rustfmt = Command::new("rustfmt");
+    rustfmt.args(["--edition=2024", "--config=skip_children=true"]);
+    rustfmt.args(["--check", "--files-with-diff"]).args(files);
+    match Status::of_command(rustfmt.current_dir(layout::root())) {
+        Status::Failed(output) => Status::Failed(format!("run `rustfmt --edition 2024` on these files:\n{output}")),
+        status => status,
+    }
 }
 
 /// Debian's mypy is named by its path, because another on `PATH` would not see Debian's type stubs for gdb.
@@ -145,6 +131,21 @@ fn install_components() -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_format_of_a_file_is_checked_without_that_of_its_modules() {
+        let directory = layout::target().join(format!("format-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("lib.rs"), "mod old;\n").unwrap();
+        fs::write(directory.join("old.rs"), "fn  f( ) { }\n").unwrap();
+        fs::write(directory.join("broken.rs"), "fn (\n").unwrap();
+        let check = |name: &str| check_format(&BTreeSet::from([directory.join(name).display().to_string()]));
+        assert_eq!(check("lib.rs"), Status::Passed);
+        for name in ["old.rs", "broken.rs"] {
+            assert!(matches!(check(name), Status::Failed(output) if output.contains(name)));
+        }
+        fs::remove_dir_all(directory).unwrap();
+    }
 
     #[test]
     fn sources_are_found_and_build_output_is_not() {
