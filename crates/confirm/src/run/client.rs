@@ -10,7 +10,7 @@ use crate::run::processes;
 use deadheat_wire::channel::{ANSWERED_AT, ASKED_AT, PEER_AT, PEER_AWAITED, PEER_ENDED};
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Read, Seek};
+use std::io::{self, BufRead, BufReader, Read, Seek};
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
@@ -24,6 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const RESTLESS: Duration = Duration::from_secs(1);
 /// Bytes of the client's output that are kept.
 const KEPT: usize = 4096;
+/// The length of a line in the kernel's table of TCP sockets.
+const TCP_LINE: usize = 150;
 
 /// The client and when it starts.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -294,17 +296,24 @@ impl<'a> Peer<'a> {
 
     /// Whether a process of the run has a socket on which it can be reached.
     fn bound(&mut self, port: Option<u16>) -> io::Result<bool> {
-        let mut inodes = Vec::new();
+        // For a TCP table the kernel walks through all slots of its hash table, which takes milliseconds.
+        let held = Vec::from_iter(processes::sockets(self.supervisor));
+        if held.is_empty() {
+            return Ok(false);
+        }
         for (table, file) in &mut self.tables {
             if port.is_none() && *table == Table::Udp || port.is_some() && *table == Table::Unix {
                 continue;
             }
-            let mut text = String::new();
             file.rewind()?;
-            file.read_to_string(&mut text)?;
-            inodes.extend(text.lines().skip(1).filter_map(|line| reachable(*table, line, port)));
+            // The kernel lists listening sockets first, and stops its walk when the buffer is full.
+            for line in BufReader::with_capacity(TCP_LINE, file).lines().skip(1) {
+                if reachable(*table, &line?, port).is_some_and(|inode| held.contains(&inode)) {
+                    return Ok(true);
+                }
+            }
         }
-        Ok(!inodes.is_empty() && processes::sockets(self.supervisor).any(|socket| inodes.contains(&socket)))
+        Ok(false)
     }
 
     fn start(&self) -> io::Result<Child> {
