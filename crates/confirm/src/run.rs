@@ -43,7 +43,7 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
     /// No place for plans and records.
-    #[error("no space for plans and records: {0}")]
+    #[error("no space for plans and records: {0}{hint}", hint = way_out(.0))]
     Scratch(io::Error),
 }
 
@@ -57,10 +57,10 @@ pub enum RunError {
     #[error("the setup command failed: `{0}`")]
     Setup(String),
     /// `--with` failed.
-    #[error("the client cannot be started: {0}")]
+    #[error("the client cannot be started: {0}{hint}", hint = way_out(.0))]
     Client(io::Error),
     /// `--check` failed to run.
-    #[error("the check cannot be run: {0}")]
+    #[error("the check cannot be run: {0}{hint}", hint = way_out(.0))]
     Check(io::Error),
     /// The program was never ready for its client.
     #[error(
