@@ -1,7 +1,7 @@
 //! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, mypy on the
 //! Python, and the check of the runtime's borrows.
 //!
-//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt is told not to follow modules, and
+//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt runs without following modules, and
 //! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
 
 mod borrows;
@@ -97,11 +97,12 @@ fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String
 
 /// Checks these files, and not the modules that they declare.
 fn check_format(files: &BTreeSet<String>) -> Status {
+    const OPTIONS: &str = "--edition=2024 --config=skip_children=true";
     let mut rustfmt = Command::new("rustfmt");
-    rustfmt.args(["--edition=2024", "--config=skip_children=true"]);
+    rustfmt.args(OPTIONS.split(' '));
     rustfmt.args(["--check", "--files-with-diff"]).args(files);
     match Status::of_command(rustfmt.current_dir(layout::root())) {
-        Status::Failed(output) => Status::Failed(format!("run `rustfmt --edition 2024` on these files:\n{output}")),
+        Status::Failed(output) => Status::Failed(format!("run `rustfmt {OPTIONS}` on these files:\n{output}")),
         status => status,
     }
 }
