@@ -3,6 +3,7 @@
 pub mod clock;
 pub mod descriptors;
 pub mod ending;
+pub mod endpoints;
 pub mod family;
 pub mod file_changes;
 pub mod inside;

@@ -2,7 +2,9 @@
 
 use crate::base::sys::sys;
 use crate::detect::{clocks, observe};
+use crate::os::endpoints::{self, Endpoint};
 use crate::os::signals::watched;
+use crate::os::usage::is_readable;
 use crate::sched::state::scheduler;
 use crate::thread::Thread;
 use core::sync::atomic::AtomicU64;
@@ -26,31 +28,6 @@ pub fn unshared() {
     crate::detect::annotations::benign(dh_descriptors.as_ptr() as u64, DESCRIPTORS * DESCRIPTOR_SIZE);
 }
 
-/// Key of the happens-before edges through a TCP connection, the same for both its ends: a hash of both addresses.
-fn connection(fd: i32) -> Option<u64> {
-    let end = |call: i64| {
-        let mut address = [0u64; 16];
-        let mut len = size_of_val(&address) as u32;
-        // SAFETY: the kernel fills our buffer.
-        let status = unsafe { sys!(call, fd, address.as_mut_ptr(), &raw mut len) };
-        let family = address[0] as u16;
-        let inet = i32::from(family) == libc::AF_INET || i32::from(family) == libc::AF_INET6;
-        let mix = |hash: u64, word: &u64| (hash ^ word).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(29);
-        (status == 0 && inet).then(|| address.iter().fold(0xcbf2_9ce4_8422_2325, mix))
-    };
-    let (own, other) = (end(libc::SYS_getsockname)?, end(libc::SYS_getpeername)?);
-    Some(own.wrapping_add(other) & ((1 << 61) - 1))
-}
-
-/// Whether this run is observed, and another process is at the other end of this Unix socket.
-fn has_observed_peer(fd: i32) -> bool {
-    let (mut peer, mut len) = ([0i32; 3], size_of::<libc::ucred>() as u32);
-    crate::base::settings::plan().is_some_and(|plan| plan.extension.second.is_observed)
-        // SAFETY: the kernel fills our buffer.
-        && unsafe { sys!(libc::SYS_getsockopt, fd, libc::SOL_SOCKET, libc::SO_PEERCRED, peer.as_mut_ptr(), &raw mut len) } == 0
-        && ![0, crate::base::sys::getpid()].contains(&peer[0])
-}
-
 /// Whether the run predicts: there an order that only the world outside kept is not taken for one.
 fn predicts() -> bool {
     crate::base::settings::mode().is_some_and(deadheat_wire::plan::Mode::detects)
@@ -70,14 +47,28 @@ pub fn epoll_data(data: u64) -> u64 {
 /// `t` is about to do something with this descriptor that others may learn of: it writes, closes, connects.
 pub fn tells(t: &Thread, fd: i32) {
     scheduler().told.set(true);
+    keys(fd).outgoing.into_iter().flatten().for_each(|key| tells_by(t, key));
+}
+
+/// `t` is about to shut a socket down, which also wakes the threads that wait on this end.
+pub fn shuts_down(t: &Thread, fd: i32) {
+    tells(t, fd);
+    keys(fd).incoming.into_iter().flatten().for_each(|key| tells_by(t, key));
+}
+
+/// `t` is about to connect or send to the socket address that the program gives, which may be null or invalid.
+pub fn sends_to(t: &Thread, address: *const core::ffi::c_void, len: u32) {
+    let len = size_of::<libc::sockaddr_un>().min(len as usize);
     if observe::follows_edges()
-        && let Some(edge) = edge(fd)
+        && is_readable(address as usize, len)
+        // SAFETY: the bytes are readable.
+        && let Some(endpoint) = endpoints::of_address(unsafe { core::slice::from_raw_parts(address.cast(), len) })
     {
-        tells_by(t, edge);
+        observe::release_edge(t.id, ObjectKind::Descriptor, key(endpoint));
     }
 }
 
-/// The same by something that is no descriptor.
+/// Like [`tells`], by something that is no descriptor.
 pub fn tells_by(t: &Thread, key: u64) {
     scheduler().told.set(true);
     if observe::follows_edges() {
@@ -92,19 +83,23 @@ pub fn told_by(t: &Thread, key: u64) {
 
 /// `t` learned something by this descriptor: data, the end of data, a connection, that it is ready.
 pub fn told(t: &Thread, fd: i32) {
-    let edge = if observe::follows_edges() { edge(fd) } else { None };
-    observe::told(t.id, ObjectKind::Descriptor, edge);
+    let [first, second] = keys(fd).incoming;
+    observe::told(t.id, ObjectKind::Descriptor, first);
+    second.inspect(|key| told_by(t, *key));
 }
 
 /// Key of the edges through a file: its locks and what is in it.
 pub fn file(fd: i32) -> u64 {
+    OTHERS | 1 << 59 | status(fd).st_ino
+}
+
+fn status(fd: i32) -> libc::stat {
     let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
     // SAFETY: the kernel fills the buffer; zeroed it is valid too.
-    let stat = unsafe {
+    unsafe {
         sys!(libc::SYS_fstat, fd, stat.as_mut_ptr());
         stat.assume_init()
-    };
-    OTHERS | 1 << 59 | stat.st_ino
+    }
 }
 
 /// `t` reads or writes what is in a file by `call`. Where pairs are looked for that nothing orders it comes after all
@@ -121,26 +116,55 @@ pub fn contents(t: &Thread, fd: i32, writes: bool, call: impl FnOnce() -> isize)
     result
 }
 
-/// Key of the happens-before edges through a descriptor, if it carries any: a pipe's own; one for all
-/// sockets and event descriptors, since their other ends cannot be told (more order than there is, never
-/// less). Where races are predicted each TCP connection has its own: a client that had one answer before it asked the
-/// next thing orders nothing in the program.
-fn edge(fd: i32) -> Option<u64> {
-    let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
-    // SAFETY: the kernel fills the buffer; zeroed it is valid too.
-    let stat = unsafe {
-        sys!(libc::SYS_fstat, fd, stat.as_mut_ptr());
-        stat.assume_init()
+/// The keys of the happens-before edges through a descriptor.
+#[derive(Default)]
+struct Keys {
+    /// Receiving from the descriptor acquires these.
+    incoming: [Option<u64>; 2],
+    /// Sending to it, or closing it, releases these.
+    outgoing: [Option<u64>; 2],
+}
+
+/// Where races are predicted, sending orders only what receives at the other end. Any further order would hide races, while a
+/// missing one leaves a race that is reported as not proven. Other runs must not miss an order, so they have one key for all
+/// sockets and event descriptors.
+fn keys(fd: i32) -> Keys {
+    if !observe::follows_edges() {
+        return Keys::default();
+    }
+    let stat = status(fd);
+    let one_way = |incoming: u64, outgoing: u64| Keys {
+        incoming: [Some(incoming), None],
+        outgoing: [Some(outgoing), None],
     };
     match stat.st_mode & libc::S_IFMT {
-        libc::S_IFIFO => Some(OTHERS | stat.st_ino),
-        libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK | libc::S_IFCHR => None,
-        libc::S_IFSOCK if predicts() => {
-            let key = connection(fd).or_else(|| has_observed_peer(fd).then_some(stat.st_ino));
-            Some(key.map_or(OTHERS, |key| OTHERS | 1 << 61 | key))
+        libc::S_IFIFO => one_way(OTHERS | stat.st_ino, OTHERS | stat.st_ino),
+        libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK | libc::S_IFCHR => Keys::default(),
+        _ if !predicts() => one_way(OTHERS, OTHERS),
+        libc::S_IFSOCK => {
+            let (own, peer) = endpoints::of_socket(fd);
+            one_way(key(own), key(peer))
         }
-        _ => Some(OTHERS),
+        _ => {
+            let own = Some(key(endpoints::of_event_descriptor(fd)));
+            Keys {
+                // It may be a signalfd.
+                incoming: [own, Some(OTHERS)],
+                // An event loop need not read the eventfd that has woken it.
+                outgoing: [own, endpoints::event(fd)],
+            }
+        }
     }
+}
+
+fn key(endpoint: Endpoint) -> u64 {
+    let (kind, value): (u64, u32) = match endpoint {
+        Endpoint::Numbered(number) => (0, number),
+        Endpoint::Connected { own_port, peer_port } => (1, u32::from(own_port) << 16 | u32::from(peer_port)),
+        Endpoint::Port(port) => (2, port.into()),
+        Endpoint::Named(hash) => (3, hash),
+    };
+    OTHERS | 1 << 61 | kind << 32 | u64::from(value)
 }
 
 /// Key of the edges from those who send a signal to those who handle it or waited for it.

@@ -33,7 +33,11 @@ interpose! {
         both(real!(pipe2: fn(*mut c_int, c_int) -> c_int)(pair, flags), pair)
     }
     fn socketpair(_t; domain: c_int, kind: c_int, protocol: c_int, pair: *mut c_int) -> c_int {
-        both(real!(socketpair: fn(c_int, c_int, c_int, *mut c_int) -> c_int)(domain, kind, protocol, pair), pair)
+        let result = real!(socketpair: fn(c_int, c_int, c_int, *mut c_int) -> c_int)(domain, kind, protocol, pair);
+        if result == 0 {
+            crate::os::endpoints::paired(*pair, *pair.add(1));
+        }
+        both(result, pair)
     }
     // The kernel queues an event before the call that changes the file returns. Changes from outside the run are not waited for.
     fn inotify_init(_t;) -> c_int {

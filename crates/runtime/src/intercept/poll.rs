@@ -226,7 +226,9 @@ interpose! {
         observe::told(t.id, ObjectKind::Descriptor, None);
         if result == 0 && what != libc::EPOLL_CTL_DEL {
             // SAFETY: the kernel has just read it.
-            tells_by(t, epoll_data(unsafe { (*event).u64 }));
+            let key = epoll_data(unsafe { (*event).u64 });
+            crate::os::endpoints::set_event(fd, key);
+            tells_by(t, key);
         }
         result
     }

@@ -4,10 +4,11 @@ use super::interpose;
 use super::read_write::{reads, stream, writes};
 use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{self, accepted, received, received_at};
-use crate::detect::kernel_edges::{tells, told};
+use crate::detect::kernel_edges::{sends_to, shuts_down, tells, told};
 use crate::detect::observe;
 use crate::os::descriptors::nonblocking;
-use crate::os::inside;
+use crate::os::usage::is_readable;
+use crate::os::{endpoints, inside};
 use crate::sched::readiness::{Gate, until_ready};
 use crate::sched::token::{point, wait};
 use crate::thread::wait::Wait;
@@ -68,6 +69,7 @@ unsafe fn send_to(
 ) -> isize {
     connections::used(fd, flags);
     count_connection(fd, to);
+    sends_to(t, to, to_len);
     // SAFETY: the caller's data, from an offset within it.
     let call = |at: usize, n: usize| unsafe { sys!(libc::SYS_sendto, fd, data.byte_add(at), n, flags, to, to_len) };
     if flags & libc::MSG_DONTWAIT != 0 {
@@ -92,8 +94,8 @@ unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) ->
     connections::connects();
     count_connection(fd, address);
     point(Operation::External);
-    // Not yet connected, so its edge is the one that `accept` on a listening socket takes.
     tells(t, fd);
+    sends_to(t, address, len);
     // SAFETY: the caller's address; flags are put back.
     unsafe {
         if nonblocking(fd) {
@@ -133,6 +135,7 @@ unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) ->
 fn connection(listener: c_int, result: isize) -> c_int {
     if result >= 0 {
         crate::os::invocation::note_accepted(listener);
+        endpoints::accepted(result as c_int);
     }
     accepted(result as c_int)
 }
@@ -172,7 +175,9 @@ interpose! {
     }
     fn sendmsg(t; fd: c_int, message: *const c_void, flags: c_int) -> isize {
         connections::used(fd, flags);
-        if !(*message.cast::<libc::msghdr>()).msg_control.is_null() {
+        let header = &*message.cast::<libc::msghdr>();
+        sends_to(t, header.msg_name, header.msg_namelen);
+        if !header.msg_control.is_null() {
             // Descriptors may go with it.
             inside::shared();
         }
@@ -193,6 +198,10 @@ interpose! {
     fn sendmmsg(t; fd: c_int, messages: *mut c_void, count: u32, flags: c_int) -> c_int {
         connections::used(fd, flags);
         inside::shared();
+        let all = (0..count as usize).map(|at| messages.cast::<libc::mmsghdr>().wrapping_add(at));
+        for one in all.take_while(|one| observe::follows_edges() && is_readable(*one as usize, size_of::<libc::mmsghdr>())) {
+            sends_to(t, (*one).msg_hdr.msg_name, (*one).msg_hdr.msg_namelen);
+        }
         writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
     }
     fn accept(t; fd: c_int, address: *mut c_void, len: *mut u32) -> c_int {
@@ -203,14 +212,16 @@ interpose! {
     } recorded { crate::os::invocation::note_accepted(fd) }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
-        tells(t, fd);
+        shuts_down(t, fd);
         crate::os::peer::stirred();
         c_result(sys!(libc::SYS_shutdown, fd, how)) as c_int
     }
     fn connect(t; fd: c_int, address: *const c_void, len: u32) -> c_int {
         crate::os::invocation::note_connection(address, len);
         let result = connect_to(t, fd, address, len);
-        if result < 0 && crate::base::sys::errno() == libc::EADDRNOTAVAIL {
+        if result == 0 {
+            endpoints::connected(fd);
+        } else if crate::base::sys::errno() == libc::EADDRNOTAVAIL {
             crate::os::residue::may_notice(deadheat_wire::residue::Residue::Ports);
         }
         result

@@ -53,11 +53,13 @@ pub fn made(fd: i32, kind: Kind) {
 pub fn copied(from: i32, to: i32) {
     if to >= 0 {
         made(to, kind(from));
+        super::endpoints::copied(from, to);
     }
 }
 
 /// A descriptor was closed.
 pub fn closed(fd: i32) {
+    super::endpoints::closed(fd);
     if let Some(entry) = usize::try_from(fd).ok().and_then(|fd| KINDS.get(fd)) {
         entry.store(Kind::Unknown as u8, Relaxed);
     }

@@ -268,6 +268,11 @@ fn readable<'a>(name: *const c_char) -> Option<&'a [u8]> {
     None
 }
 
+/// Whether the kernel could read these bytes, which lie on at most two pages.
+pub fn is_readable(address: usize, len: usize) -> bool {
+    len > 0 && is_mapped(address) && is_mapped(address + len - 1)
+}
+
 /// Whether the page of an address is readable. The kernel reads the new signal mask before it rejects the operation.
 fn is_mapped(address: usize) -> bool {
     let word = address & !7;

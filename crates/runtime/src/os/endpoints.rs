@@ -1,0 +1,176 @@
+//! Where the data of a socket or an event descriptor comes from, and where it goes.
+//!
+//! The kernel does not say which Unix sockets are connected, and all event descriptors share one inode. So each such descriptor
+//! gets a number here. Its copies share the number, and the two ends of a connection differ in its lowest bit.
+
+use crate::base::held::Held;
+use crate::base::sys::{getpid, sys};
+use alloc::collections::BTreeSet;
+use core::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use deadheat_wire::object::DESCRIPTORS;
+use libc::c_int;
+
+/// A place at which data arrives. What is sent to it comes before whatever is then received from it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Endpoint {
+    /// An event descriptor, or one end of a connection between Unix sockets.
+    Numbered(u32),
+    /// One end of a connection over IP. Only ports count, because the two ends may spell an address differently.
+    Connected { own_port: u16, peer_port: u16 },
+    /// A listening or datagram socket over IP.
+    Port(u16),
+    /// A listening or datagram socket with a name, by a hash of that name.
+    Named(u32),
+}
+
+struct Entry {
+    /// The number of its endpoint, or 0 before it needs one.
+    number: AtomicU32,
+    /// The key of the epoll event that reports it, or 0.
+    event: AtomicU64,
+}
+
+static ENTRIES: [Entry; DESCRIPTORS as usize] = [const {
+    Entry {
+        number: AtomicU32::new(0),
+        event: AtomicU64::new(0),
+    }
+}; DESCRIPTORS as usize];
+static NEXT_NUMBER: AtomicU32 = AtomicU32::new(2);
+/// The Unix sockets that this process has connected and not accepted, by the listener. Numbers rise, so they are in the kernel's order.
+static UNACCEPTED: Held<BTreeSet<(Endpoint, u32)>> = Held::new(BTreeSet::new());
+
+fn entry(fd: c_int) -> Option<&'static Entry> {
+    ENTRIES.get(fd as usize)
+}
+
+fn assign(fd: c_int, number: u32) -> u32 {
+    entry(fd).inspect(|entry| entry.number.store(number, Relaxed));
+    number
+}
+
+fn assign_new(fd: c_int) -> u32 {
+    assign(fd, NEXT_NUMBER.fetch_add(2, Relaxed))
+}
+
+fn number(fd: c_int) -> u32 {
+    match entry(fd).map(|entry| entry.number.load(Relaxed)) {
+        Some(0) => assign_new(fd),
+        Some(number) => number,
+        // A descriptor beyond the table is not matched with its copies or its peer.
+        None => !((fd as u32) << 1),
+    }
+}
+
+/// Notes that two sockets were created as a pair.
+pub fn paired(first: c_int, second: c_int) {
+    assign(second, assign_new(first) ^ 1);
+}
+
+/// Notes that a descriptor is a copy of another.
+pub fn copied(from: c_int, to: c_int) {
+    assign(to, number(from));
+    set_event(to, event(from).unwrap_or(0));
+}
+
+/// Notes that a descriptor was closed.
+pub fn closed(fd: c_int) {
+    assign(fd, 0);
+    set_event(fd, 0);
+}
+
+/// Notes the key of the epoll event that reports a descriptor.
+pub fn set_event(fd: c_int, key: u64) {
+    entry(fd).inspect(|entry| entry.event.store(key, Relaxed));
+}
+
+/// The key of the epoll event that reports a descriptor.
+pub fn event(fd: c_int) -> Option<u64> {
+    entry(fd).map(|entry| entry.event.load(Relaxed)).filter(|key| *key != 0)
+}
+
+/// Notes that a socket was connected.
+pub fn connected(fd: c_int) {
+    if let Some(listener @ Endpoint::Named(_)) = name(libc::SYS_getpeername, fd)
+        && !is_datagram(fd)
+    {
+        UNACCEPTED.borrow_mut().insert((listener, assign_new(fd)));
+    }
+}
+
+/// Notes that a connection was accepted. If this process made it, its two ends are matched.
+pub fn accepted(fd: c_int) {
+    let mut unaccepted = UNACCEPTED.borrow_mut();
+    if !unaccepted.is_empty()
+        && let Some(listener) = name(libc::SYS_getsockname, fd)
+        && option(fd, libc::SO_PEERCRED) == getpid()
+        && let Some(&oldest) = unaccepted.range((listener, 0)..=(listener, u32::MAX)).next()
+    {
+        unaccepted.remove(&oldest);
+        assign(fd, oldest.1 ^ 1);
+    }
+}
+
+/// The endpoint of a descriptor that is neither a file, a pipe nor a socket.
+pub fn of_event_descriptor(fd: c_int) -> Endpoint {
+    Endpoint::Numbered(number(fd))
+}
+
+/// The endpoint from which a socket receives, and the one to which it sends unless a call names another.
+pub fn of_socket(fd: c_int) -> (Endpoint, Endpoint) {
+    let (own, peer) = (name(libc::SYS_getsockname, fd), name(libc::SYS_getpeername, fd));
+    let numbered = |end: u32| Endpoint::Numbered(number(fd) ^ end);
+    let connected = |own_port, peer_port| Endpoint::Connected { own_port, peer_port };
+    let has_address = is_datagram(fd) || option(fd, libc::SO_ACCEPTCONN) != 0;
+    match (own, peer) {
+        _ if has_address => (own.unwrap_or(numbered(0)), peer.unwrap_or(numbered(1))),
+        (Some(Endpoint::Port(own)), Some(Endpoint::Port(peer))) => (connected(own, peer), connected(peer, own)),
+        _ => (numbered(0), numbered(1)),
+    }
+}
+
+/// The endpoint that a socket address names.
+pub fn of_address(address: &[u8]) -> Option<Endpoint> {
+    let (family, rest) = address.split_first_chunk()?;
+    match c_int::from(u16::from_ne_bytes(*family)) {
+        libc::AF_INET | libc::AF_INET6 => Some(Endpoint::Port(u16::from_be_bytes(*rest.first_chunk()?))),
+        libc::AF_UNIX => {
+            // A path ends at a zero byte. An abstract name begins with one.
+            let is_abstract = *rest.first()? == 0;
+            let name = rest.iter().take_while(|byte| is_abstract || **byte != 0);
+            let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+            Some(Endpoint::Named(name.fold(0x811c_9dc5, mix)))
+        }
+        _ => None,
+    }
+}
+
+/// The result of `getsockname` or `getpeername`.
+fn name(call: i64, fd: c_int) -> Option<Endpoint> {
+    let mut address = [0u8; size_of::<libc::sockaddr_storage>()];
+    let mut len = address.len() as u32;
+    // SAFETY: the kernel fills at most `len` bytes of the buffer.
+    let status = unsafe { sys!(call, fd, address.as_mut_ptr(), &raw mut len) };
+    address.get(..len as usize).filter(|_| status == 0).and_then(of_address)
+}
+
+fn is_datagram(fd: c_int) -> bool {
+    option(fd, libc::SO_TYPE) == libc::SOCK_DGRAM
+}
+
+/// The first word of a socket option, or 0.
+fn option(fd: c_int, name: c_int) -> c_int {
+    let (mut value, mut len): (c_int, u32) = (0, 4);
+    // SAFETY: the kernel fills at most four bytes.
+    unsafe {
+        sys!(
+            libc::SYS_getsockopt,
+            fd,
+            libc::SOL_SOCKET,
+            name,
+            &raw mut value,
+            &raw mut len
+        )
+    };
+    value
+}
