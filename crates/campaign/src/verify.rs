@@ -79,6 +79,8 @@ pub struct Target {
     runs: u64,
     /// Whether one of them is known to have passed.
     had_passing_run: bool,
+    /// Whether that build is known to end by itself.
+    had_ending_run: bool,
 }
 
 impl Target {
@@ -89,6 +91,7 @@ impl Target {
         let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
         // A verification replaces the notes of the hunt if only a library was rebuilt.
         let had_passed_before = verified.as_ref().is_some_and(|verified| verified.had_passing_run);
+        let had_ended_before = verified.as_ref().is_some_and(|verified| verified.had_ending_run);
         let latest = store.shown(id, None)?.zip(store.execution(id, None)?);
         let build = verified
             .as_ref()
@@ -119,6 +122,7 @@ impl Target {
         let (runs, _) = store.spent(program, input)?;
         let stats = store.notes(Subject::Hunt(program, input))?.stats;
         let has_passed = stats.schedules > 0 && !stats.remaining.contains(&Remaining::NoPassingRun);
+        let has_ended = has_passed && !stats.remaining.contains(&Remaining::BoundedRuns);
         Ok(store.input(program, input)?.map(|input| Target {
             entries,
             unrelated: stored,
@@ -126,6 +130,7 @@ impl Target {
             execution,
             runs,
             had_passing_run: had_passed_before || has_passed,
+            had_ending_run: had_ended_before || has_ended,
         }))
     }
 
@@ -286,6 +291,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         fixed_after: None,
         is_reported: false,
         had_passing_run: target.had_passing_run,
+        had_ending_run: target.had_ending_run,
         old_program: Some(target.input.program),
     };
     let record = |verified: &Verified, stale: &[&str]| {
@@ -409,6 +415,9 @@ fn round(target: &Target, program: &Program, options: &Options) -> Result<Verifi
     let mut result = Verification::of(&target.entries, &target.unrelated, target.runs, hunt.report);
     if target.had_passing_run {
         result.require_passing_run();
+    }
+    if target.had_ending_run {
+        result.require_end();
     }
     match hunt.trouble {
         _ if result.answer != Answer::NotReproduced => Ok(result),

@@ -29,7 +29,7 @@ pub enum Answer {
     Replaced,
     /// No run showed it.
     NotReproduced,
-    /// No run showed it, but the runs of its own statements and schedule were not finished.
+    /// No run showed it, but the runs of its own statements and schedule were not finished, or the program no longer ends.
     Unknown,
 }
 
@@ -50,6 +50,8 @@ pub struct Verification {
     pub others: Vec<Finding>,
     /// The id of another failure at which the search for failures stopped.
     pub hidden_by: Option<String>,
+    /// Whether the answer is unknown because the old build ended by itself, and the new one does not.
+    pub no_longer_ends: bool,
     /// The statistics of the hunt in the new build, with the runs of all its rounds.
     pub stats: Stats,
     /// What limits the result.
@@ -75,6 +77,7 @@ impl Verification {
             now: Some(finding.clone()),
             others: Vec::new(),
             hidden_by: None,
+            no_longer_ends: false,
             stats: Stats::default(),
             notices: Vec::new(),
         }
@@ -137,6 +140,7 @@ impl Verification {
             hidden_by: hiding
                 .filter(|_| answer != Answer::StillThere)
                 .map(|other| other.id.clone()),
+            no_longer_ends: false,
             now,
             others,
             stats: report.stats,
@@ -151,6 +155,14 @@ impl Verification {
         let has_no_other_bug = self.answer == Answer::NotReproduced || self.answer == Answer::StillThere && is_crash;
         if has_no_other_bug && self.stats.remaining.contains(&Remaining::NoPassingRun) {
             self.answer = Answer::FailsAlways;
+        }
+    }
+
+    /// Takes into account that the old build ended by itself. A new build that does not may hang, or may only be slower than the
+    /// time limit. Either way, its runs have not reached the checks at its end.
+    pub fn require_end(&mut self) {
+        if self.answer == Answer::NotReproduced && self.stats.remaining.contains(&Remaining::BoundedRuns) {
+            (self.answer, self.no_longer_ends) = (Answer::Unknown, true);
         }
     }
 
@@ -196,6 +208,11 @@ impl Verification {
             Answer::StillThere => writeln!(text, "{id}: still there"),
             Answer::FailsAlways => writeln!(text, "{id}: not fixed: the program now fails in every baseline run"),
             Answer::Replaced => writeln!(text, "{id}: {missed}. But the same code has a new finding"),
+            Answer::Unknown if self.no_longer_ends => writeln!(
+                text,
+                "{id}: unknown: the program ended before the fix, and no longer does. Look for a thread that now waits \
+                 forever; if the program is only slower, raise --budget and --timeout"
+            ),
             Answer::Unknown => writeln!(
                 text,
                 "{id}: unknown: the runs of its own statements and schedule were not finished; raise --budget and --timeout"

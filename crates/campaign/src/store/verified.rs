@@ -29,6 +29,9 @@ pub struct Verified {
     /// Whether a build with the bug had a run that passed.
     #[serde(default)]
     pub had_passing_run: bool,
+    /// Whether a build with the bug ended by itself.
+    #[serde(default)]
+    pub had_ending_run: bool,
     /// The hash of the program whose finding was verified.
     #[serde(default)]
     pub old_program: Option<u64>,

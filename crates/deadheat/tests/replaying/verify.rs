@@ -93,6 +93,35 @@ fn a_fix_must_not_make_every_run_fail() {
     assert!(report.contains(&format!("reproduced {rate}")), "{report}{answer}");
 }
 
+const NEVER_ENDS: &str = "int pause(void); pause();";
+
+#[test]
+fn a_fix_must_not_keep_the_program_from_ending() {
+    let place = Place::new("verify-endless");
+    let locked = "LOCK(a); total = 1; UNLOCK(a);";
+    build(&place, "total = 1;", "total = 2;", "");
+    hunt(&place, "data race");
+    build(&place, locked, locked, NEVER_ENDS);
+    let answer = expect(&place, 3, &format!("verify F1 {EFFORT} --timeout 2"));
+    assert!(
+        answer.contains("F1: unknown: the program ended before the fix"),
+        "{answer}"
+    );
+    build(&place, locked, locked, "");
+    expect_fixed(&place);
+}
+
+#[test]
+fn a_program_that_never_ended_can_be_fixed() {
+    let place = Place::new("verify-never-ended");
+    let locked = "LOCK(a); total = 1; UNLOCK(a);";
+    build(&place, "total = 1;", "total = 2;", NEVER_ENDS);
+    expect(&place, 1, &format!("hunt {EFFORT} --timeout 2 -- ./subject"));
+    build(&place, locked, locked, NEVER_ENDS);
+    let answer = expect(&place, 0, &format!("verify F1 {EFFORT} --timeout 2"));
+    assert!(answer.contains("F1: not reproduced in "), "{answer}");
+}
+
 #[test]
 fn a_wrong_fix_does_not_change_what_the_next_is_compared_with() {
     let place = Place::new("verify-twice");
