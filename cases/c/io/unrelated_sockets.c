@@ -1,6 +1,5 @@
 //@ expect: real
-// Each of two threads receives a request, counts it and answers. No answer is a request, so nothing orders the counts. A child
-// process exists, so the order of the calls on sockets is not varied.
+// Each of two threads receives a request, counts it and answers. No answer is a request, so nothing orders the counts.
 #include <arpa/inet.h>
 #include <pthread.h>
 #include <sys/socket.h>

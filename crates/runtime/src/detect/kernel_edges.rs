@@ -47,13 +47,13 @@ pub fn epoll_data(data: u64) -> u64 {
 /// `t` is about to do something with this descriptor that others may learn of: it writes, closes, connects.
 pub fn tells(t: &Thread, fd: i32) {
     scheduler().told.set(true);
-    keys(fd).outgoing.into_iter().flatten().for_each(|key| tells_by(t, key));
+    keys(fd).inspect(|keys| tells_by(t, keys.outgoing));
 }
 
 /// `t` is about to shut a socket down, which also wakes the threads that wait on this end.
 pub fn shuts_down(t: &Thread, fd: i32) {
     tells(t, fd);
-    keys(fd).incoming.into_iter().flatten().for_each(|key| tells_by(t, key));
+    keys(fd).inspect(|keys| tells_by(t, keys.incoming));
 }
 
 /// `t` is about to connect or send to the socket address that the program gives, which may be null or invalid.
@@ -83,9 +83,11 @@ pub fn told_by(t: &Thread, key: u64) {
 
 /// `t` learned something by this descriptor: data, the end of data, a connection, that it is ready.
 pub fn told(t: &Thread, fd: i32) {
-    let [first, second] = keys(fd).incoming;
-    observe::told(t.id, ObjectKind::Descriptor, first);
-    second.inspect(|key| told_by(t, *key));
+    let keys = keys(fd);
+    observe::told(t.id, ObjectKind::Descriptor, keys.map(|keys| keys.incoming));
+    if keys.is_some_and(|keys| keys.takes_signals) {
+        told_by(t, OTHERS);
+    }
 }
 
 /// Key of the edges through a file: its locks and what is in it.
@@ -117,44 +119,40 @@ pub fn contents(t: &Thread, fd: i32, writes: bool, call: impl FnOnce() -> isize)
 }
 
 /// The keys of the happens-before edges through a descriptor.
-#[derive(Default)]
+#[derive(Clone, Copy)]
 struct Keys {
-    /// Receiving from the descriptor acquires these.
-    incoming: [Option<u64>; 2],
-    /// Sending to it, or closing it, releases these.
-    outgoing: [Option<u64>; 2],
+    /// Receiving from the descriptor acquires this one.
+    incoming: u64,
+    /// Sending to it, or closing it, releases this one.
+    outgoing: u64,
+    /// Whether it may be a signalfd.
+    takes_signals: bool,
 }
 
 /// Where races are predicted, sending orders only what receives at the other end. Any further order would hide races, while a
 /// missing one leaves a race that is reported as not proven. Other runs must not miss an order, so they have one key for all
 /// sockets and event descriptors.
-fn keys(fd: i32) -> Keys {
-    if !observe::follows_edges() {
-        return Keys::default();
-    }
-    let stat = status(fd);
-    let one_way = |incoming: u64, outgoing: u64| Keys {
-        incoming: [Some(incoming), None],
-        outgoing: [Some(outgoing), None],
-    };
-    match stat.st_mode & libc::S_IFMT {
-        libc::S_IFIFO => one_way(OTHERS | stat.st_ino, OTHERS | stat.st_ino),
-        libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK | libc::S_IFCHR => Keys::default(),
-        _ if !predicts() => one_way(OTHERS, OTHERS),
+fn keys(fd: i32) -> Option<Keys> {
+    let stat = observe::follows_edges().then(|| status(fd))?;
+    let kind = stat.st_mode & libc::S_IFMT;
+    let (incoming, outgoing) = match kind {
+        libc::S_IFIFO => (OTHERS | stat.st_ino, OTHERS | stat.st_ino),
+        libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK | libc::S_IFCHR => return None,
+        _ if !predicts() => (OTHERS, OTHERS),
         libc::S_IFSOCK => {
             let (own, peer) = endpoints::of_socket(fd);
-            one_way(key(own), key(peer))
+            (key(own), key(peer))
         }
         _ => {
-            let own = Some(key(endpoints::of_event_descriptor(fd)));
-            Keys {
-                // It may be a signalfd.
-                incoming: [own, Some(OTHERS)],
-                // An event loop need not read the eventfd that has woken it.
-                outgoing: [own, endpoints::event(fd)],
-            }
+            let own = key(endpoints::of_event_descriptor(fd));
+            (own, own)
         }
-    }
+    };
+    Some(Keys {
+        incoming,
+        outgoing,
+        takes_signals: kind == 0,
+    })
 }
 
 fn key(endpoint: Endpoint) -> u64 {

@@ -5,9 +5,9 @@ use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{epoll_data, tells_by, told, told_by};
 use crate::detect::observe;
-use crate::os::clock;
+use crate::os::{clock, endpoints};
 use crate::os::descriptors::settle;
-use crate::sched::cancel;
+use crate::sched::{cancel, search};
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
 use crate::thread::wait::{Outcome, Wait};
@@ -30,6 +30,14 @@ fn milliseconds(timeout: c_int) -> u64 {
 /// Tries; while nothing is ready, waits for the descriptors that `fill` lists. Whoever finds one ready knows that
 /// somebody wrote, closed or connected.
 fn until(t: &Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill: impl Fn(&mut Vec<pollfd>)) -> c_int {
+    // Like a transfer, it can be part of an edge. Without descriptors, it only sleeps.
+    if search::observes() && !crate::os::peer::present() {
+        t.descriptors.borrow_mut().clear();
+        fill(&mut *t.descriptors.borrow_mut());
+        if !t.descriptors.borrow().is_empty() {
+            search::reaches_shared_state();
+        }
+    }
     point(Operation::External);
     cancel::test(t);
     loop {
@@ -176,7 +184,12 @@ unsafe fn epoll_until(t: &Thread, epoll: c_int, events: *mut epoll_event, room: 
     });
     for at in 0..count {
         // SAFETY: an event that the kernel has written.
-        told_by(t, epoll_data(unsafe { (*events.add(at as usize)).u64 }));
+        let data = unsafe { (*events.add(at as usize)).u64 };
+        told_by(t, epoll_data(data));
+        // An event loop need not read from the descriptor that has woken it.
+        if let Some(fd) = endpoints::watched(epoll, data) {
+            told(t, fd);
+        }
     }
     count
 }
@@ -226,9 +239,11 @@ interpose! {
         observe::told(t.id, ObjectKind::Descriptor, None);
         if result == 0 && what != libc::EPOLL_CTL_DEL {
             // SAFETY: the kernel has just read it.
-            let key = epoll_data(unsafe { (*event).u64 });
-            crate::os::endpoints::set_event(fd, key);
-            tells_by(t, key);
+            let data = unsafe { (*event).u64 };
+            tells_by(t, epoll_data(data));
+            if observe::follows_edges() {
+                endpoints::watches(epoll, data, fd);
+            }
         }
         result
     }

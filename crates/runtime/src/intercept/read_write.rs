@@ -28,11 +28,11 @@ fn may_block(fd: c_int) -> bool {
     !matches!(file_type(fd), libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK)
 }
 
-/// The scheduling point before a call that may block. Those on pipes have edges between them, and so have those on sockets unless
-/// another process may be at their other end.
-fn before_transfer(fd: c_int) {
-    let is_alone = || !crate::os::peer::present() && !crate::sched::state::scheduler().others.get();
-    if matches!(file_type(fd), kind if kind == libc::S_IFIFO || kind == libc::S_IFSOCK && is_alone()) {
+/// The scheduling point before a transfer that is not on a file. Transfers have edges between them, because their order decides what
+/// a receiver gets. Those on devices have none, and neither have those on sockets in a run with a client.
+pub fn before_transfer(fd: c_int) {
+    let kind = file_type(fd);
+    if kind != libc::S_IFCHR && !(kind == libc::S_IFSOCK && crate::os::peer::present()) {
         crate::sched::search::reaches_shared_state();
     }
     point(Operation::External);

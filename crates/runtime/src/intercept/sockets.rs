@@ -1,13 +1,12 @@
 //! Sockets: receive, send, accept and connect wait in the model.
 
 use super::interpose;
-use super::read_write::{reads, stream, writes};
+use super::read_write::{before_transfer, reads, stream, writes};
 use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{self, accepted, received, received_at};
 use crate::detect::kernel_edges::{sends_to, shuts_down, tells, told};
 use crate::detect::observe;
 use crate::os::descriptors::nonblocking;
-use crate::os::usage::is_readable;
 use crate::os::{endpoints, inside};
 use crate::sched::readiness::{Gate, until_ready};
 use crate::sched::token::{point, wait};
@@ -21,7 +20,7 @@ use libc::c_int;
 fn receive(t: &Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize) -> isize {
     connections::used(fd, flags);
     if flags & libc::MSG_DONTWAIT != 0 {
-        point(Operation::External);
+        before_transfer(fd);
         crate::os::descriptors::settle();
         crate::os::peer::stirred();
         let result = call();
@@ -69,11 +68,13 @@ unsafe fn send_to(
 ) -> isize {
     connections::used(fd, flags);
     count_connection(fd, to);
-    sends_to(t, to, to_len);
-    // SAFETY: the caller's data, from an offset within it.
-    let call = |at: usize, n: usize| unsafe { sys!(libc::SYS_sendto, fd, data.byte_add(at), n, flags, to, to_len) };
+    let call = |at: usize, n: usize| {
+        sends_to(t, to, to_len);
+        // SAFETY: the caller's data, from an offset within it.
+        unsafe { sys!(libc::SYS_sendto, fd, data.byte_add(at), n, flags, to, to_len) }
+    };
     if flags & libc::MSG_DONTWAIT != 0 {
-        point(Operation::External);
+        before_transfer(fd);
         tells(t, fd);
         crate::os::peer::stirred();
         let result = call(0, len);
@@ -176,21 +177,24 @@ interpose! {
     fn sendmsg(t; fd: c_int, message: *const c_void, flags: c_int) -> isize {
         connections::used(fd, flags);
         let header = &*message.cast::<libc::msghdr>();
-        sends_to(t, header.msg_name, header.msg_namelen);
+        let call = || {
+            sends_to(t, header.msg_name, header.msg_namelen);
+            sys!(libc::SYS_sendmsg, fd, message, flags)
+        };
         if !header.msg_control.is_null() {
             // Descriptors may go with it.
             inside::shared();
         }
         if flags & libc::MSG_DONTWAIT != 0 {
-            point(Operation::External);
+            before_transfer(fd);
             tells(t, fd);
             crate::os::peer::stirred();
-            let result = sys!(libc::SYS_sendmsg, fd, message, flags);
+            let result = call();
             observe::told(t.id, ObjectKind::Descriptor, None);
             return c_result(result);
         }
         // Ready for a part is ready enough: the kernel then takes what it can.
-        writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmsg, fd, message, flags))
+        writes(t, fd, 1, false, |_, _| call())
     }
     fn recvmmsg(t; fd: c_int, messages: *mut c_void, count: u32, flags: c_int, time: *mut libc::timespec) -> c_int {
         receive(t, fd, flags, || sys!(libc::SYS_recvmmsg, fd, messages, count, flags | libc::MSG_WAITFORONE, time)) as c_int
@@ -198,11 +202,15 @@ interpose! {
     fn sendmmsg(t; fd: c_int, messages: *mut c_void, count: u32, flags: c_int) -> c_int {
         connections::used(fd, flags);
         inside::shared();
-        let all = (0..count as usize).map(|at| messages.cast::<libc::mmsghdr>().wrapping_add(at));
-        for one in all.take_while(|one| observe::follows_edges() && is_readable(*one as usize, size_of::<libc::mmsghdr>())) {
-            sends_to(t, (*one).msg_hdr.msg_name, (*one).msg_hdr.msg_namelen);
-        }
-        writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
+        writes(t, fd, 1, false, |_, _| {
+            let sent = sys!(libc::SYS_sendmmsg, fd, messages, count, flags);
+            // No other thread has run since the kernel read these.
+            for at in 0..sent {
+                let header = &(*messages.cast::<libc::mmsghdr>().offset(at)).msg_hdr;
+                sends_to(t, header.msg_name, header.msg_namelen);
+            }
+            sent
+        }) as c_int
     }
     fn accept(t; fd: c_int, address: *mut c_void, len: *mut u32) -> c_int {
         connection(fd, reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)))

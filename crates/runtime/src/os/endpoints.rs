@@ -5,8 +5,8 @@
 
 use crate::base::held::Held;
 use crate::base::sys::{getpid, sys};
-use alloc::collections::BTreeSet;
-use core::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use deadheat_wire::object::DESCRIPTORS;
 use libc::c_int;
 
@@ -23,29 +23,16 @@ pub enum Endpoint {
     Named(u32),
 }
 
-struct Entry {
-    /// The number of its endpoint, or 0 before it needs one.
-    number: AtomicU32,
-    /// The key of the epoll event that reports it, or 0.
-    event: AtomicU64,
-}
-
-static ENTRIES: [Entry; DESCRIPTORS as usize] = [const {
-    Entry {
-        number: AtomicU32::new(0),
-        event: AtomicU64::new(0),
-    }
-}; DESCRIPTORS as usize];
+/// The number of each descriptor's endpoint, or 0 before it needs one.
+static NUMBERS: [AtomicU32; DESCRIPTORS as usize] = [const { AtomicU32::new(0) }; DESCRIPTORS as usize];
 static NEXT_NUMBER: AtomicU32 = AtomicU32::new(2);
 /// The Unix sockets that this process has connected and not accepted, by the listener. Numbers rise, so they are in the kernel's order.
 static UNACCEPTED: Held<BTreeSet<(Endpoint, u32)>> = Held::new(BTreeSet::new());
-
-fn entry(fd: c_int) -> Option<&'static Entry> {
-    ENTRIES.get(fd as usize)
-}
+/// Descriptors, by the number of the epoll instance that reports them and the data of their events.
+static WATCHED: Held<BTreeMap<(u32, u64), c_int>> = Held::new(BTreeMap::new());
 
 fn assign(fd: c_int, number: u32) -> u32 {
-    entry(fd).inspect(|entry| entry.number.store(number, Relaxed));
+    NUMBERS.get(fd as usize).inspect(|entry| entry.store(number, Relaxed));
     number
 }
 
@@ -54,7 +41,7 @@ fn assign_new(fd: c_int) -> u32 {
 }
 
 fn number(fd: c_int) -> u32 {
-    match entry(fd).map(|entry| entry.number.load(Relaxed)) {
+    match NUMBERS.get(fd as usize).map(|entry| entry.load(Relaxed)) {
         Some(0) => assign_new(fd),
         Some(number) => number,
         // A descriptor beyond the table is not matched with its copies or its peer.
@@ -70,23 +57,21 @@ pub fn paired(first: c_int, second: c_int) {
 /// Notes that a descriptor is a copy of another.
 pub fn copied(from: c_int, to: c_int) {
     assign(to, number(from));
-    set_event(to, event(from).unwrap_or(0));
 }
 
 /// Notes that a descriptor was closed.
 pub fn closed(fd: c_int) {
     assign(fd, 0);
-    set_event(fd, 0);
 }
 
-/// Notes the key of the epoll event that reports a descriptor.
-pub fn set_event(fd: c_int, key: u64) {
-    entry(fd).inspect(|entry| entry.event.store(key, Relaxed));
+/// Notes that an epoll instance reports a descriptor with this data.
+pub fn watches(epoll: c_int, data: u64, fd: c_int) {
+    WATCHED.borrow_mut().insert((number(epoll), data), fd);
 }
 
-/// The key of the epoll event that reports a descriptor.
-pub fn event(fd: c_int) -> Option<u64> {
-    entry(fd).map(|entry| entry.event.load(Relaxed)).filter(|key| *key != 0)
+/// The descriptor that an epoll instance was last asked to report with this data.
+pub fn watched(epoll: c_int, data: u64) -> Option<c_int> {
+    WATCHED.borrow().get(&(number(epoll), data)).copied()
 }
 
 /// Notes that a socket was connected.

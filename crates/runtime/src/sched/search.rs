@@ -102,10 +102,10 @@ pub fn may_follow_ended_thread(t: &Thread, touch: Touch) -> bool {
     table::all().unjoined.get() > 0 && follows_cold(t, touch)
 }
 
-/// What such an operation touches, and its location.
+/// What such an operation touches, and its location. Call this before [`location`].
 #[inline(always)]
 pub fn after_ended_thread(t: &Thread, next: &Operation) -> Option<(Touch, u64)> {
-    let is_last = table::live() == 1 && observes() && *next != Operation::External;
+    let is_last = table::live() == 1 && observes() && (*next != Operation::External || IS_SHARED_STATE.get());
     let touch = Touch::of(next).filter(|touch| is_last && may_follow_ended_thread(t, *touch))?;
     let location = observed_location(t, next);
     cold_slot(touch).set(0);

@@ -405,8 +405,9 @@ impl Scheduler {
         }
         events::arrives(t, self.step.get(), next);
         if let Some(mut search) = self.search() {
+            let after_ended = crate::sched::search::after_ended_thread(t, next);
             search.arrives(next, || crate::sched::search::location(t, next));
-            if let Some((touch, location)) = crate::sched::search::after_ended_thread(t, next) {
+            if let Some((touch, location)) = after_ended {
                 search.follows_ended(touch, location);
             }
         }

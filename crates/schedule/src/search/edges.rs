@@ -44,8 +44,8 @@ impl Touch {
             Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
             Operation::Part(part) => (part.object.address, true),
             Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),
-            // The kernel's state counts as one object.
-            Operation::External => (u64::MAX, true),
+            // The kernel's state counts as one object. Its address has 48 bits like any other, and lies above the program's.
+            Operation::External => ((1 << 48) - 1, true),
             _ => return None,
         };
         Some(Touch { object, writes })
