@@ -1,7 +1,7 @@
 //! Happens-before edges through the kernel: descriptors, files and signals.
 
-use crate::base::sys::sys;
 use crate::detect::{clocks, observe};
+use crate::os::descriptors::status;
 use crate::os::endpoints::{self, Endpoint};
 use crate::os::signals::watched;
 use crate::os::usage::is_readable;
@@ -93,15 +93,6 @@ pub fn told(t: &Thread, fd: i32) {
 /// Key of the edges through a file: its locks and what is in it.
 pub fn file(fd: i32) -> u64 {
     OTHERS | 1 << 59 | status(fd).st_ino
-}
-
-fn status(fd: i32) -> libc::stat {
-    let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
-    // SAFETY: the kernel fills the buffer; zeroed it is valid too.
-    unsafe {
-        sys!(libc::SYS_fstat, fd, stat.as_mut_ptr());
-        stat.assume_init()
-    }
 }
 
 /// `t` reads or writes what is in a file by `call`. Where pairs are looked for that nothing orders it comes after all

@@ -10,7 +10,7 @@ use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
 use crate::detect::kernel_edges::{contents, tells, told};
 use crate::detect::observe;
-use crate::os::descriptors::{file_type, nonblocking};
+use crate::os::descriptors::{file_type, nonblocking, socket_option};
 use crate::sched::readiness::{Gate, until_ready};
 use crate::sched::state::progress;
 use crate::sched::token::point;
@@ -133,19 +133,7 @@ fn in_pieces(fd: c_int) -> bool {
 
 /// Whether a socket is a stream.
 pub fn stream(fd: c_int) -> bool {
-    let (mut kind, mut len): (c_int, u32) = (0, 4);
-    // SAFETY: the kernel fills four bytes.
-    unsafe {
-        sys!(
-            libc::SYS_getsockopt,
-            fd,
-            libc::SOL_SOCKET,
-            libc::SO_TYPE,
-            &raw mut kind,
-            &raw mut len
-        )
-    };
-    kind == libc::SOCK_STREAM
+    socket_option(fd, libc::SO_TYPE) == libc::SOCK_STREAM
 }
 
 interpose! {

@@ -121,10 +121,32 @@ pub fn nonblocking(fd: i32) -> bool {
 
 /// `S_IF…` of a descriptor.
 pub fn file_type(fd: i32) -> u32 {
+    status(fd).st_mode & libc::S_IFMT
+}
+
+/// The result of `fstat`, which is all zero if that fails.
+pub fn status(fd: i32) -> libc::stat {
     let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
     // SAFETY: the kernel fills the buffer; zeroed it is valid too.
     unsafe {
         sys!(libc::SYS_fstat, fd, stat.as_mut_ptr());
-        stat.assume_init().st_mode & libc::S_IFMT
+        stat.assume_init()
     }
+}
+
+/// The first word of a socket option, or 0.
+pub fn socket_option(fd: i32, name: i32) -> i32 {
+    let (mut value, mut len) = (0i32, 4u32);
+    // SAFETY: the kernel fills at most four bytes.
+    unsafe {
+        sys!(
+            libc::SYS_getsockopt,
+            fd,
+            libc::SOL_SOCKET,
+            name,
+            &raw mut value,
+            &raw mut len
+        )
+    };
+    value
 }

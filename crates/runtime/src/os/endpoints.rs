@@ -5,6 +5,7 @@
 
 use crate::base::held::Held;
 use crate::base::sys::{getpid, sys};
+use crate::os::descriptors::socket_option;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use deadheat_wire::object::DESCRIPTORS;
@@ -88,7 +89,7 @@ pub fn accepted(fd: c_int) {
     let mut unaccepted = UNACCEPTED.borrow_mut();
     if !unaccepted.is_empty()
         && let Some(listener) = name(libc::SYS_getsockname, fd)
-        && option(fd, libc::SO_PEERCRED) == getpid()
+        && socket_option(fd, libc::SO_PEERCRED) == getpid()
         && let Some(&oldest) = unaccepted.range((listener, 0)..=(listener, u32::MAX)).next()
     {
         unaccepted.remove(&oldest);
@@ -106,7 +107,7 @@ pub fn of_socket(fd: c_int) -> (Endpoint, Endpoint) {
     let (own, peer) = (name(libc::SYS_getsockname, fd), name(libc::SYS_getpeername, fd));
     let numbered = |end: u32| Endpoint::Numbered(number(fd) ^ end);
     let connected = |own_port, peer_port| Endpoint::Connected { own_port, peer_port };
-    let has_address = is_datagram(fd) || option(fd, libc::SO_ACCEPTCONN) != 0;
+    let has_address = is_datagram(fd) || socket_option(fd, libc::SO_ACCEPTCONN) != 0;
     match (own, peer) {
         _ if has_address => (own.unwrap_or(numbered(0)), peer.unwrap_or(numbered(1))),
         (Some(Endpoint::Port(own)), Some(Endpoint::Port(peer))) => (connected(own, peer), connected(peer, own)),
@@ -140,22 +141,5 @@ fn name(call: i64, fd: c_int) -> Option<Endpoint> {
 }
 
 fn is_datagram(fd: c_int) -> bool {
-    option(fd, libc::SO_TYPE) == libc::SOCK_DGRAM
-}
-
-/// The first word of a socket option, or 0.
-fn option(fd: c_int, name: c_int) -> c_int {
-    let (mut value, mut len): (c_int, u32) = (0, 4);
-    // SAFETY: the kernel fills at most four bytes.
-    unsafe {
-        sys!(
-            libc::SYS_getsockopt,
-            fd,
-            libc::SOL_SOCKET,
-            name,
-            &raw mut value,
-            &raw mut len
-        )
-    };
-    value
+    socket_option(fd, libc::SO_TYPE) == libc::SOCK_DGRAM
 }

@@ -2,7 +2,7 @@
 
 use crate::base::held::Shared;
 use crate::base::report;
-use crate::base::sys::sys;
+use crate::os::descriptors::socket_option;
 use core::cell::Cell;
 use deadheat_wire::record::Record;
 use deadheat_wire::residue::Residue;
@@ -22,26 +22,10 @@ pub fn may_notice(residue: Residue) {
 pub fn reuses_ports(fd: i32) -> bool {
     [libc::SO_REUSEADDR, libc::SO_REUSEPORT]
         .into_iter()
-        .any(|name| option(fd, name) != 0)
+        .any(|name| socket_option(fd, name) != 0)
 }
 
 /// Whether its connections leave anything behind.
 pub fn is_stream(fd: i32) -> bool {
-    option(fd, libc::SO_TYPE) == libc::SOCK_STREAM
-}
-
-fn option(fd: i32, name: i32) -> i32 {
-    let (mut value, mut size) = (0i32, 4u32);
-    // SAFETY: a buffer of this size.
-    unsafe {
-        sys!(
-            libc::SYS_getsockopt,
-            fd,
-            libc::SOL_SOCKET,
-            name,
-            &raw mut value,
-            &raw mut size
-        )
-    };
-    value
+    socket_option(fd, libc::SO_TYPE) == libc::SOCK_STREAM
 }
