@@ -9,10 +9,11 @@ use deadheat_wire::plan::{MAGIC, Plan, PlanError};
 use deadheat_wire::{VERSION, channel, released};
 
 /// The samples of each released layout, the oldest first.
-const LAYOUTS: [&str; 3] = [
+const LAYOUTS: [&str; 4] = [
     include_str!("layout_23.txt"),
     include_str!("layout_24.txt"),
     include_str!("layout_25.txt"),
+    include_str!("layout_26.txt"),
 ];
 
 /// The bytes and `Debug` text of all samples of one kind.
@@ -32,8 +33,10 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 /// The `Debug` text of the fields that a plan had in its own layout.
 fn released_text(plan: &Plan) -> String {
     let text = format!("{plan:?}");
+    if plan.version >= 26 {
+        return text;
+    }
     if plan.version >= released::FIRST_WITH_SECOND_EXTENSION {
-        // No released plan has the settings of layout 26.
         let third = deadheat_wire::extension::Third::default();
         assert_eq!(plan.extension.third, third);
         return text.replace(&format!(", third: {third:?}"), "");
@@ -99,10 +102,11 @@ fn the_module_object_has_the_current_constants() {
 }
 
 #[test]
-fn the_current_runtime_refuses_released_layouts() {
+fn the_current_runtime_refuses_earlier_layouts() {
     for (bytes, _) in samples("plan") {
         let version = released::decode_plan(&bytes).unwrap().version;
-        assert_eq!(Plan::decode(&bytes), Err(PlanError::Version(version)));
+        let refusal = (version != VERSION).then_some(PlanError::Version(version));
+        assert_eq!(Plan::decode(&bytes).err(), refusal);
     }
 }
 
