@@ -57,7 +57,7 @@ pub enum Stored {
 
 impl Stored {
     /// The settings that schedules gained after store 9 follow the candidate, where earlier versions ignore them.
-    fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let third = match self {
             Stored::Pair(pair) => pair.context.schedule.as_ref().map(|schedule| schedule.third),
             Stored::Cycle(_) => None,

@@ -18,6 +18,7 @@ pub mod pool;
 pub(crate) mod prepared;
 pub(crate) mod processes;
 pub mod program;
+pub mod read_only;
 pub mod records;
 pub mod restored;
 pub mod scenario;

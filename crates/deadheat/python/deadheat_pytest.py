@@ -6,6 +6,7 @@ All tests are collected first, and runs are forked after that. A run ends with i
 import functools
 import gc
 import importlib
+import importlib.machinery
 import inspect
 import itertools
 import json
@@ -144,6 +145,15 @@ def described(error: BaseException) -> str:
     return "".join(["Traceback (most recent call last):\n", *lines, f"{type(error).__name__}: {error}\n"])
 
 
+class InstalledModules:
+    """Finds the built modules of a package in its installed copy, when pytest imports the package from its sources."""
+
+    def find_spec(self, name: str, path: object, target: object = None) -> importlib.machinery.ModuleSpec | None:
+        package = name.split(".")[:-1]
+        directories = [os.path.join(entry, *package) for entry in sys.path if package]
+        return importlib.machinery.PathFinder.find_spec(name, directories)
+
+
 class Plugin:
     def __init__(self) -> None:
         self.status = 0
@@ -237,6 +247,7 @@ if __name__ == "__main__":
         del sys.path[0]
     # Capturing by descriptors opens files that forked runs would share. The runtime itself reports faults.
     own = ["--capture=sys", "--tb=native", "-qq", "-p", "no:faulthandler"]
+    sys.meta_path.append(InstalledModules())
     plugin = Plugin()
     plugin.keep_bytecode(sys.argv[-1].startswith("--deadheat-list="))
     sys.exit(pytest.main(own + sys.argv[1:], plugins=[plugin]))

@@ -20,6 +20,7 @@ fn main() -> ExitCode {
         Some((Tool::RustLinker, rest)) => driver::rust::link(rest),
         Some((Tool::Linker, rest)) => driver::linker::run(rest),
         Some((Tool::Cargo, rest)) => cli::cargo::main(rest),
+        Some((Tool::BuildStep, rest)) => driver::private_build::step::run(rest),
         None => on_own_stack(cli::main),
     }
 }

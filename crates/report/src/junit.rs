@@ -134,7 +134,9 @@ fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
         }
         TestStatus::Checked if !test.earlier_build => TestCaseStatus::success(),
         TestStatus::FailedByItself | TestStatus::Findings => error(message.clone(), &test.output),
-        TestStatus::Incomplete if test.remaining.contains(&Remaining::Error) => error(message.clone(), ""),
+        TestStatus::Incomplete if test.unchecked || test.remaining.contains(&Remaining::Error) => {
+            error(message.clone(), &test.output)
+        }
         _ => skipped(message.clone()),
     };
     let mut case = TestCase::new(test.name.as_str(), status);

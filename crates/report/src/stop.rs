@@ -38,6 +38,13 @@ pub enum Trouble {
     NoInstrumentedTest,
     /// This many tests had an error, or too little time for one run with detection.
     TestsNotExamined(usize),
+    /// Some tests have not passed under deadheat's control.
+    TestsNotPassed {
+        /// The tests that fail without a change to their schedule.
+        failed: usize,
+        /// The other tests that have had no passing run.
+        unchecked: usize,
+    },
     /// No command of the suite has run a test case.
     NoTestCase,
     /// This many shards are missing, damaged, or ended with an error.
@@ -50,6 +57,17 @@ impl Trouble {
     /// The trouble that an error causes.
     pub fn of(error: impl fmt::Display) -> Trouble {
         Trouble::Error(error.to_string())
+    }
+
+    /// Whether it concerns only some tests or shards. Findings in the others then still decide the exit status.
+    pub fn is_partial(&self) -> bool {
+        use Trouble::{CommandFailed, ShardsWithoutResult, TestsNotExamined};
+        self.is_result() || matches!(self, TestsNotExamined(_) | ShardsWithoutResult(_) | CommandFailed(_))
+    }
+
+    /// Whether it only sums up the results of tests. The work has then not ended early.
+    pub fn is_result(&self) -> bool {
+        matches!(self, Trouble::TestsNotPassed { .. })
     }
 }
 
@@ -89,6 +107,17 @@ impl fmt::Display for Trouble {
                 "the result of {} is missing or partial; the report gives the reasons",
                 count(*shards as u64, "shard")
             ),
+            Trouble::TestsNotPassed { failed, unchecked } => {
+                let parts = [(*failed, "failed"), (*unchecked, "could not be checked")].into_iter();
+                let parts = parts.filter(|(tests, _)| *tests > 0);
+                let parts =
+                    Vec::from_iter(parts.map(|(tests, what)| format!("{} {what}", count(tests as u64, "test"))));
+                write!(
+                    f,
+                    "{}; the report gives the reasons, and `skip` in deadheat.toml leaves a test out",
+                    parts.join(", and ")
+                )
+            }
             Trouble::TestsNotExamined(tests) => write!(
                 f,
                 "{} got no detection, because of an error or lack of time; the report gives the reasons",

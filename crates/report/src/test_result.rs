@@ -52,6 +52,9 @@ pub struct TestResult {
     /// Whether its search has ended because its share of the price was spent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub share_spent: bool,
+    /// Whether it has had no run under deadheat's control that ended and passed. It then fails the suite, also without a finding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unchecked: bool,
     /// Why it is not complete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
@@ -69,7 +72,7 @@ pub struct TestResult {
     /// Notices that concern this test only.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,
-    /// The end of its output, if it fails by itself.
+    /// The end of its output, if it fails by itself or does not end.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub output: String,
     /// Its executable was rebuilt after this result was stored.
@@ -152,6 +155,12 @@ pub enum Reason {
     NotBuilt,
     /// Its executable, with this name, is a script or was not built with deadheat.
     NotInstrumented(String),
+    /// It is a script that passes, and starts no threaded program of the project.
+    PassingScript,
+    /// A test command or script started it with threads, and it was not built with deadheat.
+    UninstrumentedThreads,
+    /// It did not end in the real run of a test command or script, and was killed after this time.
+    Killed(Duration),
     /// The suite ended before this test had its turn.
     NotStarted,
     /// The total budget or an interrupt left time for detection only.
@@ -199,7 +208,7 @@ impl fmt::Display for Reason {
             Reason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
             Reason::Stopped(limit) => write!(
                 f,
-                "its first run was stopped after {limit:.1?}; raise --timeout or --total-budget"
+                "its first run did not end within {limit:.1?}; if it needs longer, raise --timeout or --total-budget"
             ),
             Reason::TooSlow(run) => write!(f, "one run takes {run:.1?}, too long for its budget; raise the budget"),
             Reason::FailsUnderControl => {
@@ -212,7 +221,13 @@ impl fmt::Display for Reason {
             Reason::Configured => f.write_str("skipped by the configuration file"),
             Reason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
             Reason::SetupFailed(name) => write!(f, "its fixture setup `{name}` failed"),
-            Reason::NotBuilt => f.write_str("its executable does not exist; build it first"),
+            Reason::NotBuilt => f.write_str("its executable does not exist, because the build has not made it"),
+            Reason::PassingScript => f.write_str("this script passes, and starts no threaded program of the project"),
+            Reason::UninstrumentedThreads => f.write_str("it starts threads, but was not built with deadheat"),
+            Reason::Killed(limit) => write!(
+                f,
+                "it did not end within {limit:.1?}, and was killed; if it needs longer, raise --timeout"
+            ),
             Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
             Reason::NotStarted => f.write_str("the suite ended before this test started"),
             Reason::DetectionOnly => f.write_str("the suite ended after this test's detection run"),
@@ -324,7 +339,15 @@ impl TestResult {
             left if left.iter().any(fails) => TestStatus::FailedByItself,
             _ => TestStatus::Incomplete,
         };
+        let has_run = record.has_ended && record.has_passed && record.has_same_libraries;
+        self.unchecked = !has_run || remaining.contains(&Remaining::BoundedRuns);
         self.remaining = remaining;
+    }
+
+    /// Whether it fails without any change to its schedule, whatever findings it has.
+    pub fn fails_by_itself(&self) -> bool {
+        let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
+        self.status == TestStatus::FailedByItself || self.remaining.iter().any(fails)
     }
 
     /// Adds a reason why it is incomplete.
@@ -348,16 +371,15 @@ impl TestResult {
 
     /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
     pub fn set_findings(&mut self, ids: Vec<String>) {
-        let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
         if !ids.is_empty() {
             (self.status, self.exhaustive) = (TestStatus::Findings, false);
             self.reason.take_if(|reason| *reason == Reason::Accepted);
         } else if self.status == TestStatus::Findings {
-            self.status = match &self.remaining[..] {
-                _ if self.is_complete() => TestStatus::Clean,
-                _ if self.is_checked() => TestStatus::Checked,
-                left if left.iter().any(fails) => TestStatus::FailedByItself,
-                _ => TestStatus::Incomplete,
+            self.status = match () {
+                () if self.is_complete() => TestStatus::Clean,
+                () if self.is_checked() => TestStatus::Checked,
+                () if self.fails_by_itself() => TestStatus::FailedByItself,
+                () => TestStatus::Incomplete,
             };
             if self.status.has_passed() {
                 self.reason = Some(Reason::Accepted);

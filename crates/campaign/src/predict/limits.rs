@@ -33,7 +33,9 @@ impl Limits {
         }
         self.add_uncontrolled(run);
         let outside = run.records.granules.as_ref().map_or(0, |g| g.outside);
-        self.outside = self.outside.max(outside);
+        // The access at which a program crashes has no memory on which it could race.
+        let has_crashed = matches!(run.end, deadheat_confirm::End::Signal(_));
+        self.outside = self.outside.max(outside.saturating_sub(has_crashed.into()));
         self.lost = self.lost.max(run.records.lost);
         if let Some(damage) = run.records.damage {
             self.say(Limit::RecordsDamaged(format!("{damage:?}")));

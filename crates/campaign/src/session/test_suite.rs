@@ -25,7 +25,7 @@ use deadheat_report::document;
 use deadheat_report::executions::Executions;
 use deadheat_report::finding::{self, ChosenInput};
 use deadheat_report::notice::StoreNotice;
-use deadheat_report::test_result::{Reused, TestResult, TestStatus};
+use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, Stop, Suppressions, Trouble, cause};
 use examination::Examination;
 use recorder::Recorder;
@@ -34,6 +34,9 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+/// The limit of a test's first run and of its real run, unless the user gives one.
+pub const DEFAULT_LIMIT: Duration = super::hunt::TEST_TIMEOUT;
 
 /// The options that may differ from test to test.
 #[derive(Clone, Debug)]
@@ -136,7 +139,8 @@ impl Session<'_> {
         (self.totals.stats.price, self.totals.stats.concurrency) = (price, concurrency);
         self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
-        self.totals.stats.stopped = stopped.or(trouble.clone().map(Stop::Trouble));
+        let cause = trouble.clone().filter(|trouble| !trouble.is_result());
+        self.totals.stats.stopped = stopped.or(cause.map(Stop::Trouble));
         if trouble.is_some() && self.totals.stats.complete.get() {
             self.totals.leave(Remaining::Error);
         }
@@ -226,23 +230,38 @@ pub(crate) fn name_tests(finding: &mut finding::Finding) {
 /// What keeps a suite from counting as tested.
 fn trouble(suite: &TestSuite, selected: &[Examination]) -> Option<Trouble> {
     let lacking = selected.iter().filter(|test| test.lacks_detection).count();
-    let failure = |test: &Test| match &test.recorded {
+    let failure = |(test, settings): (&Test, &Option<Settings>)| match &test.recorded {
+        Some(Recorded::CommandFailed(_)) if settings.as_ref().is_some_and(|own| own.skip) => None,
         Some(Recorded::CommandFailed(reason)) => Some(reason.to_string()),
         _ => None,
     };
-    if let Some(why) = suite.tests.iter().find_map(failure) {
+    let results = || selected.iter().map(|test| &test.result);
+    if let Some(why) = suite.tests.iter().zip(&suite.settings).find_map(failure) {
         Some(Trouble::CommandFailed(why))
     } else if lacking > 0 {
         Some(Trouble::TestsNotExamined(lacking))
     } else if suite.is_part {
-        None
+        not_passed(results())
     } else if suite.tests.is_empty() {
         Some(Trouble::EmptySuite)
     } else if selected.is_empty() {
         Some(Trouble::NoTestSelected(suite.tests.len()))
     } else {
-        untested(selected.iter().map(|test| &test.result))
+        untested(results()).or(not_passed(results()))
     }
+}
+
+/// The trouble of a suite in which some test fails by itself, or is unchecked for another reason than its findings.
+pub(crate) fn not_passed<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> Option<Trouble> {
+    let (mut failed, mut unchecked) = (0, 0);
+    for test in tests {
+        match () {
+            () if test.fails_by_itself() => failed += 1,
+            () if test.unchecked && test.findings.is_empty() => unchecked += 1,
+            () => {}
+        }
+    }
+    (failed + unchecked > 0).then_some(Trouble::TestsNotPassed { failed, unchecked })
 }
 
 /// Why none of these tests has run, if none has.
@@ -250,11 +269,12 @@ pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> O
     let active = tests.into_iter().filter(|test| test.status != TestStatus::Skipped);
     let active: Vec<&TestResult> = active.collect();
     let is_uninstrumented = |test: &&TestResult| test.remaining.contains(&Remaining::UninstrumentedTests { count: 1 });
+    let is_unbuilt = |test: &&TestResult| test.reason == Some(Reason::NotBuilt);
     let has_no_case = |test: &TestResult| test.remaining.contains(&Remaining::TestsNotExecuted { count: 1 });
     let was_executed = |test: &&TestResult| test.runs > 0 && (!test.findings.is_empty() || !has_no_case(test));
     if active.is_empty() {
         Some(Trouble::AllTestsSkipped)
-    } else if active.iter().any(was_executed) {
+    } else if active.iter().any(was_executed) || active.iter().any(|test| is_unbuilt(test) || test.fails_by_itself()) {
         None
     } else if active.iter().any(is_uninstrumented) {
         Some(Trouble::NoInstrumentedTest)

@@ -143,7 +143,11 @@ pub fn save(directory: &Path, part: &Part, hunt: &Hunt) -> Result<(), StoreError
         job: part.job.clone(),
         interrupted: hunt.interrupted,
         complete: report.stats.complete.get(),
-        error: hunt.trouble.as_ref().map(Trouble::to_string),
+        error: hunt
+            .trouble
+            .as_ref()
+            .filter(|trouble| !trouble.is_result())
+            .map(Trouble::to_string),
         verdict: report.findings.iter().map(|finding| finding.verdict).max(),
         times: Times(times.collect()),
     };

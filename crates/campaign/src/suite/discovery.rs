@@ -21,7 +21,7 @@ pub use scripts::{Scripts, TestCommand};
 
 use crate::program::input::hash_file;
 use crate::suite::test_case::{Test, file_name};
-use deadheat_confirm::{Program, ProgramError, program};
+use deadheat_confirm::{End, Program, ProgramError, program};
 use deadheat_report::Notice;
 use deadheat_report::test_result::Reason;
 use framework::Cases;
@@ -59,6 +59,26 @@ impl BuildSystem {
         } else {
             (has("CTestTestfile.cmake") || has("CMakeCache.txt")).then_some(BuildSystem::CMake)
         }
+    }
+
+    /// The tests of a build directory as the build system lists them, before they are split into cases.
+    pub fn tests(
+        self,
+        directory: &Path,
+        configuration: Option<&str>,
+        notices: &mut Vec<Notice>,
+    ) -> Result<Vec<Test>, DiscoveryError> {
+        let commands = match self {
+            BuildSystem::CMake => ctest::commands(directory, configuration),
+            BuildSystem::Meson => meson::commands(directory, notices),
+        };
+        let directory = directory.into();
+        let mut commands = commands.map_err(|why| DiscoveryError { directory, why })?;
+        commands
+            .iter_mut()
+            .filter(|command| command.obstacle.is_none())
+            .for_each(resolve);
+        Ok(commands)
     }
 
     /// The source directory that a build directory was configured from.
@@ -105,15 +125,7 @@ impl Discovery {
         directory: &Path,
         configuration: Option<&str>,
     ) -> Result<(), DiscoveryError> {
-        let commands = match system {
-            BuildSystem::CMake => ctest::commands(directory, configuration),
-            BuildSystem::Meson => meson::commands(directory, &mut self.found.notices),
-        };
-        let directory = directory.into();
-        for mut command in commands.map_err(|why| DiscoveryError { directory, why })? {
-            if command.obstacle.is_none() {
-                resolve(&mut command);
-            }
+        for command in system.tests(directory, configuration, &mut self.found.notices)? {
             self.add(command, Origin::BuildSystem);
         }
         Ok(())
@@ -134,6 +146,14 @@ impl Discovery {
     /// Adds a test that needs no splitting.
     pub fn add_test(&mut self, test: Test) {
         self.found.tests.push(test);
+    }
+
+    /// Adds a command that has run natively as a test, if it has failed with this output.
+    pub fn add_if_failed(&mut self, mut test: Test, end: End, output: String) {
+        if let Some(reason) = super::native::failure(&test, end, &output, "") {
+            test.recorded = Some(super::recording::Recorded::ScriptFailed(reason, output));
+            self.add_test(test);
+        }
     }
 
     /// Adds a notice about how the tests were found.

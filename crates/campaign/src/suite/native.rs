@@ -78,14 +78,23 @@ pub fn read(mut file: std::fs::File) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Why a native run of a test fails under the test's rules, if it does.
-pub fn failure(test: &Test, end: End, stdout: &str, stderr: &str) -> Option<Reason> {
+fn judge(test: &Test, end: End, stdout: &str, stderr: &str) -> Judgement {
     let printed = Printed {
         stdout: stdout.as_bytes(),
         stderr: stderr.as_bytes(),
         is_whole: true,
     };
-    match (end, test.expected.judge(end, printed)) {
+    test.expected.judge(end, printed)
+}
+
+/// Whether a native run of a test says that the test is skipped.
+pub fn skips_itself(test: &Test, end: End, stdout: &str, stderr: &str) -> bool {
+    judge(test, end, stdout, stderr) == Judgement::Skipped
+}
+
+/// Why a native run of a test fails under the test's rules, if it does.
+pub fn failure(test: &Test, end: End, stdout: &str, stderr: &str) -> Option<Reason> {
+    match (end, judge(test, end, stdout, stderr)) {
         (End::Stopped(_), _) => Some(Reason::TimedOut(test.timeout.unwrap_or(DEFAULT_TIMEOUT))),
         (_, Judgement::Passed | Judgement::Skipped) => None,
         (_, Judgement::Rejected(rejection)) => Some(reason_of(&rejection)),

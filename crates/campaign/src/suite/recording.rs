@@ -6,9 +6,13 @@
 mod family;
 mod invocation;
 mod names;
+pub mod preload;
 mod snapshot;
+mod uninstrumented;
+mod watchdog;
 
 pub use snapshot::Snapshot;
+pub(super) use uninstrumented::is_of_project;
 
 use crate::suite::native;
 use crate::suite::test_case::Test;
@@ -26,6 +30,8 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
+use watchdog::Watchdog;
 
 /// Scheduling points after which an observed thread lets others run. Its peers wait in real time.
 const OBSERVED_QUANTUM: u32 = 10_000;
@@ -68,6 +74,10 @@ pub struct ObservedRun {
 pub struct Context<'a> {
     /// Its working directory.
     pub directory: &'a Path,
+    /// The directories of the project, apart from that one.
+    pub project: &'a [PathBuf],
+    /// The time after which a program that did not end was killed.
+    pub limit: Duration,
     /// Whether it passed, and so has accepted the exit status of each program.
     pub has_passed: bool,
     /// Where programs are kept that it has built and then deleted or rebuilt.
@@ -83,6 +93,24 @@ impl Recorded {
     pub fn has_changed(&self, file: &Path) -> bool {
         matches!(self, Recorded::Repeatable(snapshot) if snapshot.has_changed(file))
     }
+}
+
+/// Lets the command's programs find the recording by this process's descriptor of its directory.
+fn mark<'c>(command: &'c mut Command, directory: &File) -> &'c mut Command {
+    let mark = Mark {
+        tool: std::process::id(),
+        descriptor: directory.as_raw_fd() as u32,
+        invocation: 0,
+    };
+    tied::mark(command, mark.encode())
+}
+
+/// Passes the recording that this process runs under on to a command, if there is one. A process that has restricted itself
+/// must do so, because its children cannot look at the tool's descriptors. The returned file must outlive the command.
+pub fn pass_on(command: &mut Command) -> Option<File> {
+    let directory = File::open(std::env::var_os(layout::VARIABLE)?).ok()?;
+    mark(command, &directory);
+    Some(directory)
 }
 
 impl Recording {
@@ -110,18 +138,15 @@ impl Recording {
         }))
     }
 
-    /// Runs the command on the real file system, until it ends or `must_stop` returns true.
+    /// Runs the command on the real file system, until it ends or `must_stop` returns true. An instrumented program that holds
+    /// it up for longer than `limit` is killed.
     pub fn run(
         &self,
         command: &Program,
         [stdin, stdout, stderr]: [Stdio; 3],
+        limit: Duration,
         must_stop: &dyn Fn() -> bool,
     ) -> io::Result<End> {
-        let mark = Mark {
-            tool: std::process::id(),
-            descriptor: self.descriptor.as_raw_fd() as u32,
-            invocation: 0,
-        };
         let mut process = Command::new(&command.file);
         process
             .arg0(&command.name)
@@ -129,11 +154,15 @@ impl Recording {
             .current_dir(&command.directory);
         process.env_clear().envs(command.environment.iter().cloned());
         process.env(layout::VARIABLE, std::path::absolute(self.directory.path())?);
+        let known = command.environment.iter().find(|(name, _)| name == preload::VARIABLE);
+        process.env(preload::VARIABLE, preload::added(known.map(|(_, value)| &**value))?);
         process.stdin(stdin).stdout(stdout).stderr(stderr);
-        native::wait(
-            tied::supervised(tied::mark(&mut process, mark.encode())).spawn()?,
-            must_stop,
-        )
+        let child = tied::supervised(mark(&mut process, &self.descriptor)).spawn()?;
+        let watchdog = Watchdog::new(self.directory.path().join(layout::INVOCATIONS), child.id(), limit);
+        native::wait(child, &|| {
+            watchdog.check();
+            must_stop()
+        })
     }
 
     /// The tests of the command that has run: one for each distinct invocation, not yet split into test cases. They are sorted
@@ -144,7 +173,9 @@ impl Recording {
             invocations.extend(Invocation::read(entry?.path())?);
         }
         invocations.sort_by_key(|invocation| invocation.command.started);
-        family::tests(self, &invocations, context)
+        let mut tests = family::tests(self, &invocations, context)?;
+        tests.extend(uninstrumented::tests(self.directory.path(), context)?);
+        Ok(tests)
     }
 
     /// Where the copy of this version of a file is, if there is one.

@@ -94,6 +94,11 @@ impl Test {
         }
     }
 
+    /// Whether its build system or its test framework disables it.
+    pub fn is_disabled(&self) -> bool {
+        self.obstacle == Some(Reason::Disabled)
+    }
+
     /// Whether a pattern matches its name, with or without `GROUP::` in front.
     pub fn is_named(&self, pattern: &Regex) -> bool {
         let prefix = format!("{}::", self.group);

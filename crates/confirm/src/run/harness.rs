@@ -36,6 +36,9 @@ pub struct Harness {
     /// An exit status that passes besides 0, because the test's script has accepted it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pass_status: Option<i32>,
+    /// The only exit status that passes, if that is not 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub required_status: Option<i32>,
     /// Output by which it skips itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skip_output: Vec<Pattern>,
@@ -90,6 +93,8 @@ pub enum Judgement {
 pub enum Rejection {
     /// It is expected to fail, and passes.
     UnexpectedPass,
+    /// It exits with status 0, and is expected to exit with this one.
+    MissingStatus(i32),
     /// Its output matches none of these patterns.
     MissingOutput(Vec<Pattern>),
     /// Its output matches this pattern.
@@ -107,6 +112,7 @@ impl fmt::Display for Rejection {
         let quoted = |pattern: &Pattern| format!("`{}`", short(&pattern.source().replace('\n', "\\n")));
         match self {
             Rejection::UnexpectedPass => f.write_str("the test is expected to fail, but passes"),
+            Rejection::MissingStatus(status) => write!(f, "the test is expected to exit with status {status}, not 0"),
             Rejection::MissingOutput(patterns) => {
                 let patterns = patterns.iter().map(quoted).collect::<Vec<_>>().join(" or ");
                 write!(f, "the output does not match PASS_REGULAR_EXPRESSION {patterns}")
@@ -156,6 +162,7 @@ impl Harness {
     pub fn can_reject(&self) -> bool {
         let has_patterns = !self.pass_output.is_empty() || !self.fail_output.is_empty();
         self.failure.is_some()
+            || self.required_status.is_some()
             || has_patterns
             || self.tap.is_some()
             || self.may_print_tap
@@ -164,7 +171,7 @@ impl Harness {
 
     /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
     pub fn is_of_whole_command(&self) -> bool {
-        self.failure.is_some() || !self.pass_output.is_empty() || self.pass_status.is_some()
+        self.failure.is_some() || !self.pass_output.is_empty() || self.pass_status.or(self.required_status).is_some()
     }
 
     /// Judges a run that ended by itself.
@@ -191,8 +198,12 @@ impl Harness {
         let texts = std::cell::LazyCell::new(|| pattern::texts(printed));
         let matches = |pattern: &&Pattern| texts.iter().any(|text| pattern.is_match(text));
         let needs_output = !self.pass_output.is_empty();
-        if self.skip_status == Some(status) || self.skip_output.iter().any(|pattern| matches(&pattern)) {
+        if self.required_status == Some(status) {
+            Judgement::Passed
+        } else if self.skip_status == Some(status) || self.skip_output.iter().any(|pattern| matches(&pattern)) {
             Judgement::Skipped
+        } else if let (Some(required), 0) = (self.required_status, status) {
+            Judgement::Rejected(Rejection::MissingStatus(required))
         } else if status != 0 && self.pass_status != Some(status) && !needs_output {
             Judgement::Failed
         } else if let Some(pattern) = self.fail_output.iter().find(matches) {

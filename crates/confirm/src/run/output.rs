@@ -27,7 +27,7 @@ pub struct Output {
 impl Output {
     /// The kept bytes as text.
     pub fn text(&self) -> std::borrow::Cow<'_, str> {
-        String::from_utf8_lossy(&self.kept)
+        super::user_cache::with_original_paths(String::from_utf8_lossy(&self.kept))
     }
 }
 

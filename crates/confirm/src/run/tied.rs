@@ -64,6 +64,20 @@ pub fn end(supervisor: &mut Child) -> std::io::Result<()> {
     supervisor.wait().map(drop)
 }
 
+/// Whether a process belongs to a [`supervised`] command, and has not ended.
+pub fn is_running(supervisor: u32, process: u32) -> bool {
+    processes::descendants(supervisor).contains(&process) && Path::new(&format!("/proc/{process}/cwd")).exists()
+}
+
+/// Kills a process and all that descends from it.
+pub fn kill(process: u32) {
+    processes::signal(process, libc::SIGSTOP);
+    let descendants = processes::descendants(process);
+    for doomed in descendants.into_iter().chain([process]) {
+        processes::signal(doomed, libc::SIGKILL);
+    }
+}
+
 /// Has the command's process killed when the thread that starts it ends, however it ends. That thread must wait for it.
 pub fn tie_to_this_thread(command: &mut Command) -> &mut Command {
     let tool = std::process::id();

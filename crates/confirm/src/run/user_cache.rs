@@ -1,8 +1,10 @@
 //! The user's cache, and the part of it that tells the runtime where to rewrite prebuilt libraries.
 
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
+use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// `$DEADHEAT_CACHE`, else a folder in the user's cache directory.
 pub fn directory() -> io::Result<PathBuf> {
@@ -11,6 +13,36 @@ pub fn directory() -> io::Result<PathBuf> {
         .or_else(|| set("XDG_CACHE_HOME").map(|d| d.join("deadheat")))
         .or_else(|| set("HOME").map(|d| d.join(".cache/deadheat")));
     std::path::absolute(directory.ok_or_else(|| io::Error::other("no directory for a cache: set DEADHEAT_CACHE"))?)
+}
+
+/// The directory in the cache that has one directory for each private build.
+pub const BUILDS: &str = "builds";
+/// The directory in each of these that stands for the root of the file system.
+pub const BUILD_ROOT: &str = "root";
+
+/// A text that names the user's own files in place of their copies in a private build.
+pub fn with_original_paths(text: Cow<'_, str>) -> Cow<'_, str> {
+    static START: LazyLock<Option<String>> = LazyLock::new(|| {
+        Some(format!(
+            "{}/{BUILDS}/",
+            directory().ok()?.canonicalize().ok()?.to_str()?
+        ))
+    });
+    let Some(start) = START.as_deref().filter(|start| text.contains(start)) else {
+        return text;
+    };
+    let mut parts = text.split(start);
+    let mut original = String::from(parts.next().unwrap_or_default());
+    for part in parts {
+        match part
+            .split_once('/')
+            .and_then(|(_build, rest)| rest.strip_prefix(BUILD_ROOT))
+        {
+            Some(path) => original += path,
+            None => original.extend([start, part]),
+        }
+    }
+    original.into()
 }
 
 /// Lets the runs in this scratch directory read the cache. They cannot write to it, since their files are private.

@@ -166,6 +166,11 @@ impl Config {
         }
     }
 
+    /// The limits of a run that overrides set.
+    pub fn timeouts(&self) -> impl Iterator<Item = Duration> {
+        self.overrides.iter().filter_map(|own| own.scope.timeout)
+    }
+
     /// A notice for each pattern that matches no test, which is probably misspelt or out of date.
     pub fn unused(&self, tests: &[Test]) -> Vec<Notice> {
         let skips = self

@@ -129,7 +129,7 @@ fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: 
         anstream::eprintln!("deadheat: error: {}", printable_lines(&why.to_string()));
     }
     // Tests that could not be examined do not hide the findings of the others.
-    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_) | Trouble::ShardsWithoutResult(_) | Trouble::CommandFailed(_)));
+    let is_partial = hunt.trouble.as_ref().is_some_and(Trouble::is_partial);
     if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }

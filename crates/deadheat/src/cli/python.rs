@@ -65,6 +65,12 @@ fn is_interpreter(name: &OsStr) -> bool {
     })
 }
 
+/// The interpreter that the user has named, or else the first of `python` and `python3` on `PATH`.
+pub fn interpreter(named: Option<&OsStr>) -> &OsStr {
+    let has_python = Program::find("python".as_ref(), Vec::new()).is_ok();
+    named.unwrap_or(OsStr::new(if has_python { "python" } else { "python3" }))
+}
+
 /// Finds a program as a shell would. A Python interpreter is replaced by its launcher, unless deadheat has linked it.
 pub fn find(name: &OsStr, arguments: Vec<OsString>) -> Result<Program, String> {
     let mut program = Program::find(name, arguments).map_err(|error| error.to_string())?;

@@ -4,6 +4,7 @@ mod cargo_runner;
 pub(super) mod cargo_shim;
 pub mod cargo_targets;
 mod command;
+mod doc_tests;
 pub mod flaky;
 pub mod launch;
 mod pytest;
@@ -12,6 +13,7 @@ mod recognised;
 use super::arguments::groups::{Completeness, Output, Runs};
 use super::config::{Config, Configured, Scope};
 use super::hunting;
+use super::project::Kind;
 use super::refusal::Refusal;
 use super::sharding::{Request, Sharding};
 use super::{duration, output, stdin};
@@ -20,7 +22,7 @@ use deadheat_campaign::confirm::Program;
 use deadheat_campaign::options::Asked;
 use deadheat_campaign::report::test_result::TestResult;
 use deadheat_campaign::report::{Format, Notice};
-use deadheat_campaign::session::test_suite::{Settings, TestSuite};
+use deadheat_campaign::session::test_suite::{DEFAULT_LIMIT, Settings, TestSuite};
 use deadheat_campaign::shard::job::{Whole, Work};
 use deadheat_campaign::suite::discovery::{BuildSystem, Discovered, Discovery};
 use deadheat_campaign::suite::test_case;
@@ -54,8 +56,8 @@ Examples:
   deadheat test --pytest --threads 2 tests        a Python extension's pytest suite
   deadheat test build --total-budget 10m --format junit -o deadheat.xml
 
-Without a PATH, the current directory may also have the sources of a CMake, Meson or Make
-project. deadheat builds it in .deadheat-build, and `deadheat verify` builds it again.
+Without a PATH, the current directory may also have the sources of a CMake, Meson, Make or
+Python project. deadheat builds a copy of it, and `deadheat verify` builds that again.
 
 Each test case is hunted by itself, and a test that starts no thread costs one run. A test
 ends as clean, checked, findings, incomplete, failed by itself, single-threaded or skipped.
@@ -63,9 +65,9 @@ By default, a suite costs at most twice its detection pass, 0.15 s for each thre
 and 5 s, plus proofs. A test that has had its share of that price is checked.
 deadheat.toml holds defaults and per-test overrides.
 
-Exit status: 0 no bug found, 1 a bug was proven or a race was observed, 2 wrong usage,
-3 nothing was tested, the command failed, a test could not be checked for races, or (with
---require-complete) a test is incomplete or fails by itself; 101 cargo failed.";
+Exit status: 0 every test passed and no bug was found, 1 a bug was proven or a race was
+observed, 2 wrong usage, 3 nothing was tested, the command failed, a test failed or could not
+be checked, or (with --require-complete) a test is incomplete; 101 cargo failed.";
 
 /// Arguments of `deadheat test`.
 #[derive(Debug, Args)]
@@ -79,11 +81,11 @@ pub struct Test {
     /// Run pytest's tests. PATH and ARGS are then pytest's arguments
     #[arg(long, conflicts_with_all = ["command", "whole_scripts", "stdin", "scan"], help_heading = "Python")]
     pytest: bool,
-    /// With --pytest: run the body of each test in this many threads at once
-    #[arg(long, value_name = "N", requires = "pytest", value_parser = clap::value_parser!(u32).range(1..=64), help_heading = "Python")]
+    /// For pytest's tests: run the body of each in this many threads at once
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64), help_heading = "Python")]
     threads: Option<u32>,
-    /// With --pytest: the interpreter; `python` on PATH by default
-    #[arg(long, value_name = "FILE", requires = "pytest", help_heading = "Python")]
+    /// For pytest's tests: the interpreter; `python` on PATH by default
+    #[arg(long, value_name = "FILE", help_heading = "Python")]
     python: Option<OsString>,
     /// Hunt in each CTest or Meson test that is a script as a whole, so that its own checks judge every schedule
     #[arg(long)]
@@ -92,7 +94,7 @@ pub struct Test {
     options: TestOptions,
     #[command(flatten)]
     cargo: cargo_targets::Selection,
-    /// Arguments for the test executables or cargo's tests; for a project that deadheat builds, those of cmake, meson setup or make
+    /// Arguments for the test executables or cargo's tests; for a project that deadheat builds, those of cmake, meson setup, make or pip install, which are remembered
     #[arg(last = true, value_name = "ARGS")]
     arguments: Vec<OsString>,
 }
@@ -122,6 +124,11 @@ pub struct TestOptions {
     build_config: Option<String>,
     #[arg(skip)]
     hunts_whole_scripts: bool,
+    #[arg(skip = 1u32)]
+    python_threads: u32,
+    /// deadheat has built only the targets of the selected tests.
+    #[arg(skip)]
+    has_partial_build: bool,
     /// Analyse the bitcode of each test executable first, outside the budget, and try to prove those warnings too
     #[arg(long)]
     scan: bool,
@@ -200,7 +207,7 @@ impl Place {
             cargo(&absolute)
         } else if test.paths.is_empty() {
             Err(Refusal::Usage(
-                "this is not the top directory of a cargo, CMake, Meson or Make project. For any other project, name the \
+                "this is not the top directory of a cargo, CMake, Meson, Make or Python project. For any other project, name the \
                  command that builds and runs its tests: deadheat test --command 'COMMAND'"
                     .into(),
             ))
@@ -240,8 +247,13 @@ impl Place {
 
 /// `deadheat test`.
 pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
-    test.options.hunts_whole_scripts = test.whole_scripts;
-    let result = match recognised::project(&test) {
+    (test.options.hunts_whole_scripts, test.options.python_threads) = (test.whole_scripts, test.threads.unwrap_or(1));
+    let project = recognised::project(&test);
+    let is_python = test.pytest || project.as_ref().is_some_and(|project| project.kind == Kind::Python);
+    let result = match project {
+        _ if !is_python && (test.threads.is_some() || test.python.is_some()) => Err(Refusal::Usage(
+            "--threads and --python need --pytest, or the top directory of a Python extension".into(),
+        )),
         Some(project) => test.options.serve_project(&project, notices),
         None => places(&test).and_then(|places| test.options.serve(&places, notices)),
     };
@@ -251,7 +263,7 @@ pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
 fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
     if test.pytest {
         let arguments = Vec::from_iter(test.paths.iter().map(OsString::from).chain(test.arguments.clone()));
-        let command = pytest::command(test.python.as_deref(), test.threads.unwrap_or(1), &arguments)?;
+        let command = pytest::command(test.python.as_deref(), test.options.python_threads, &arguments)?;
         return Ok(vec![Place::Pytest(command)]);
     }
     let here = [PathBuf::from(".")];
@@ -291,6 +303,14 @@ struct Prepared {
     config: Config,
     command_line: Scope,
     options: Options,
+}
+
+impl Prepared {
+    /// The longest limit that any test has for a run. A command's programs are not known by their names while it runs.
+    fn longest_limit(&self) -> Duration {
+        let overrides = self.config.timeouts();
+        overrides.fold(self.options.limit.unwrap_or(DEFAULT_LIMIT), Duration::max)
+    }
 }
 
 impl TestOptions {
@@ -337,27 +357,31 @@ impl TestOptions {
     fn serve(&mut self, places: &[Place], notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
         let prepared = self.prepare(&homes)?;
-        self.serve_prepared(places, &prepared, None, notices)
+        Ok(self
+            .serve_prepared(places, &prepared, None, notices)?
+            .unwrap_or_default())
     }
 
+    /// Tests the places, and returns the exit status. Returns none, without a report, if a partial build may have failed a test.
     fn serve_prepared(
         &mut self,
         places: &[Place],
         prepared: &Prepared,
         mut default_store: Option<PathBuf>,
         notices: Vec<Notice>,
-    ) -> Result<ExitCode, Refusal> {
+    ) -> Result<Option<ExitCode>, Refusal> {
         let options = &prepared.options;
         let mut discovery = Discovery::default();
         for place in places {
-            match self.discover(place, &mut discovery, options)? {
+            match self.discover(place, &mut discovery, prepared)? {
                 ControlFlow::Continue(store) => default_store = default_store.or(Some(store)),
-                ControlFlow::Break(status) => return Ok(status),
+                ControlFlow::Break(status) => return Ok(Some(status)),
             }
         }
         let store = self.runs.store.clone().or(default_store).unwrap_or_default();
         if places.iter().any(|place| matches!(place, Place::Build(..))) {
-            self.add_scripts(&mut discovery, &store, prepared)?;
+            let project = Vec::from_iter(places.iter().flat_map(Place::homes));
+            self.add_scripts(&mut discovery, &store, &project, prepared)?;
         }
         let mut found = discovery.finish();
         // A test command has had the standard input itself.
@@ -392,7 +416,7 @@ impl TestOptions {
         };
         let share = match sharding.begin(Work::Tests, || Whole::of_tests(&selected), &request)? {
             ControlFlow::Continue(share) => share,
-            ControlFlow::Break(status) => return Ok(status),
+            ControlFlow::Break(status) => return Ok(Some(status)),
         };
         if let Some(share) = &share {
             let selected = suite.settings.iter_mut().filter(|settings| settings.is_some());
@@ -420,13 +444,16 @@ impl TestOptions {
             cargo_targets::remember_build(places, &suite.store);
         }
         let mut hunt = Session::start(options).run_tests(suite, &print)?;
+        if self.has_partial_build && !hunt.interrupted && hunt.report.tests.iter().any(recognised::may_lack_target) {
+            return Ok(None);
+        }
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
         hunt.report.tests = hunt.report.tests.iter().map(counted).collect();
         if on_stdout && !hunt.report.tests.is_empty() {
             let _ = writeln!(anstream::stdout());
         }
         output::concurrency(&mut hunt, self.runs.concurrency_lcov.as_deref());
-        Ok(output::tested(&hunt, &self.output, self.completeness, on_stdout))
+        Ok(Some(output::tested(&hunt, &self.output, self.completeness, on_stdout)))
     }
 
     /// Adds the tests of a place, and returns the place's store. Breaks with the exit status if there is nothing to run.
@@ -434,10 +461,15 @@ impl TestOptions {
         &self,
         place: &Place,
         discovery: &mut Discovery,
-        options: &Options,
+        prepared: &Prepared,
     ) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
         let directory = match place {
-            Place::Cargo(directory, arguments) => return cargo_targets::discover(directory, arguments, discovery),
+            Place::Cargo(directory, arguments) => {
+                let is_wanted = |test: &test_case::Test| {
+                    !place.is_narrowed() && self.selects(test) && !settings(test, prepared, self.completeness).skip
+                };
+                return cargo_targets::discover(directory, arguments, discovery, &is_wanted);
+            }
             Place::Build(system, directory) => {
                 let added = discovery.add_directory(*system, directory, self.build_config.as_deref());
                 added.map_err(|error| Refusal::Failed(error.to_string()))?;
@@ -452,7 +484,7 @@ impl TestOptions {
                 &command.directory
             }
             Place::Command(name, shell) => {
-                self.add_command(name, shell, discovery, options)?;
+                self.add_command(name, shell, discovery, prepared)?;
                 &shell.directory
             }
         };

@@ -106,7 +106,7 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     if program.is_none() && !arguments.no_build {
         match Project::of_program(target.file()) {
             Some(project) => project.rebuild(target.file())?,
-            None => cargo_targets::rebuild(&directory, target.file())?,
+            None => drop(cargo_targets::rebuild(&directory, target.file())?),
         }
     }
 

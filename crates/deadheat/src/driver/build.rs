@@ -108,7 +108,8 @@ fn environment(parts: &Path) -> Vec<(&'static str, OsString)> {
         if std::env::var_os(name).is_none()
             && let Some(path) = installation::which(OsStr::new(native))
         {
-            variables.push((name, path.into_os_string()));
+            // A private build replaces any compiler that is not spelt like this.
+            variables.push((name, path.with_file_name(".").join(native).into_os_string()));
         }
     }
     let path = std::env::var_os("PATH").unwrap_or_default();

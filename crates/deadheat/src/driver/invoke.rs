@@ -40,8 +40,7 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     let mut words = response_file::expand(arguments);
     let wanted = Frontend::take(&mut words)?;
     let mut line = CommandLine::parse(language, &words);
-    if let Some(option) = prefix_map::for_project_copy(&line) {
-        words.insert(0, option);
+    if add_for_private_build(&line, &mut words) {
         line = CommandLine::parse(language, &words);
     }
     let chosen = match line.has_work() {
@@ -122,6 +121,21 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
         program: compiler,
         source: error,
     })
+}
+
+/// Adds the options that a compilation in a private build needs. Returns whether there are any.
+fn add_for_private_build(line: &CommandLine, words: &mut Vec<OsString>) -> bool {
+    let compiles = line.has_content(Content::Source) || line.has_content(Content::Header);
+    let Some(mapping) = prefix_map::of_private_build().filter(|_| compiles) else {
+        return false;
+    };
+    words.insert(0, format!("-fdebug-prefix-map={mapping}").into());
+    let mentions_ndebug = words.iter().any(|word| word.to_string_lossy().contains("NDEBUG"));
+    if mentions_ndebug && std::env::var_os(super::private_build::step::ASSERTIONS_VARIABLE).is_some() {
+        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        words.insert(end, "-UNDEBUG".into());
+    }
+    true
 }
 
 /// Says what was changed, and notes it for the build's summary.

@@ -30,6 +30,7 @@ mod log;
 mod option_table;
 pub mod plan;
 mod prefix_map;
+pub mod private_build;
 mod python_build;
 mod response_file;
 pub mod rust;
@@ -47,7 +48,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-pub use prefix_map::{PROJECT_BUILD, PROJECT_COPY};
 pub use build::{build, variables as build_variables};
 
 /// The names by which a driver may be called, as the last part of `argv[0]`.
@@ -91,6 +91,8 @@ pub enum Tool {
     Linker,
     /// `cargo deadheat`.
     Cargo,
+    /// What starts each command of a private build.
+    BuildStep,
 }
 
 /// If the program was called as another tool than `deadheat` itself: which, and that tool's arguments.
@@ -112,6 +114,7 @@ pub fn tool(arguments: &[OsString]) -> Option<(Tool, &[OsString])> {
     match arguments.get(1)?.to_str()? {
         "rustc" => Some((Tool::Rustc, &arguments[2..])),
         "cargo" => Some((Tool::Cargo, &arguments[2..])),
+        private_build::step::COMMAND => Some((Tool::BuildStep, &arguments[2..])),
         _ => None,
     }
 }

@@ -18,22 +18,11 @@ const OPTIONS: [&str; 2] = ["-ffile-prefix-map=", "-fdebug-prefix-map="];
 /// The kernel refuses an environment variable of 128 KiB or more.
 const LONGEST_VARIABLE: usize = 100_000;
 
-/// The directory in a project where `deadheat test` builds it.
-pub const PROJECT_BUILD: &str = ".deadheat-build";
-/// The copy of a Make project's sources in that directory.
-pub const PROJECT_COPY: &str = "copy";
-
-/// The option that makes reports name the original sources, for a compiler that runs in their copy.
-pub fn for_project_copy(line: &CommandLine) -> Option<OsString> {
-    line.inputs.iter().find(|input| input.content == Content::Source)?;
-    let (here, own) = (
-        std::env::current_dir().ok()?,
-        Path::new(PROJECT_BUILD).join(PROJECT_COPY),
-    );
-    let copy = here.ancestors().find(|above| above.ends_with(&own))?;
-    let (old, new) = (copy.to_str()?, copy.parent()?.parent()?.to_str()?);
+/// The value of a mapping option that makes reports name the original sources, for a compiler in a private build.
+pub fn of_private_build() -> Option<String> {
+    let root = std::env::var(super::private_build::step::ROOT_VARIABLE).ok()?;
     // The option has no way to escape its separator.
-    (!old.contains('=')).then(|| format!("-fdebug-prefix-map={old}={new}").into())
+    (!root.contains('=')).then(|| format!("{root}/=/"))
 }
 
 /// The old and the new prefix of a mapping option.

@@ -12,6 +12,7 @@ fn values(command: &str, placeholder: &str) -> &'static [&'static str] {
         ("<FORMAT>", "select") => &["human", "json", "html"],
         ("<FORMAT>", "verify") => &["human", "json"],
         ("<FORMAT>", _) => &["human", "json", "sarif", "junit", "html"],
+        ("<FORMAT:FILE>", _) => &["brief:name", "markdown:name", "github:name", "junit:name"],
         ("<DURATION>", _) => &["500ms", "1.5s", ".5s", "2 s", "2m", "2min", "1h"],
         ("<VERDICT>", _) => &["suspected", "real", "harmful"],
         ("<ORDER>", _) => &["generational", "depth-first"],

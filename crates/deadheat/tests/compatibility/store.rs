@@ -62,7 +62,8 @@ fn every_row_is_decoded_to_its_last_byte() {
             encoded_size(&input)
         });
         assert_decoded("suspicions", &|program, input| {
-            store.suspicions(program, input).unwrap().iter().map(encoded_size).sum()
+            let candidates = store.suspicions(program, input).unwrap();
+            candidates.iter().map(|stored| stored.encode().len() as i64).sum()
         });
         assert_decoded("explorations", &|program, input| {
             let exploration: Option<KeptExploration> = store.exploration(program, input).unwrap();

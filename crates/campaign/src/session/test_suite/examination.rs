@@ -91,7 +91,7 @@ impl Examination {
             Reason::Disabled | Reason::SkipsItself | Reason::Configured | Reason::Fixture | Reason::OtherShards => {
                 (TestStatus::Skipped, None)
             }
-            Reason::NotBuilt | Reason::NotInstrumented(_) => (
+            Reason::NotBuilt | Reason::NotInstrumented(_) | Reason::PassingScript | Reason::UninstrumentedThreads => (
                 TestStatus::Incomplete,
                 Some(Remaining::UninstrumentedTests { count: 1 }),
             ),
@@ -105,6 +105,7 @@ impl Examination {
         };
         self.lacks_detection = matches!(remaining, Some(Remaining::Error | Remaining::InputsNotHunted { .. }));
         let result = &mut self.result;
+        result.unchecked = remaining.is_some() && !matches!(reason, Reason::PassingScript | Reason::DetectionOnly);
         (result.status, result.reason, result.remaining) = (status, Some(reason), Vec::from_iter(remaining));
     }
 
@@ -153,8 +154,12 @@ impl Examination {
                     (Next::Hunt, _) => {
                         self.leave_out(Reason::DetectionOnly);
                         self.has_only_first_run = true;
+                        self.result.unchecked = !first.has_passed;
                     }
-                    (Next::Stopped(limit), _) => self.leave_out(Reason::Stopped(*limit)),
+                    (Next::Stopped(limit), _) => {
+                        self.leave_out(Reason::Stopped(*limit));
+                        self.result.output.clone_from(&first.output);
+                    }
                     (_, Some(reason)) => self.fail(reason.clone(), first.output.clone()),
                     (_, None) => self.conclude_single_threaded(&mut first, test, options, common),
                 }
@@ -242,7 +247,7 @@ impl Examination {
             }
             Executed::Skipped => drop(result.reason.get_or_insert(Reason::SkipsInPart)),
             Executed::Nothing => {
-                result.reason = Some(Reason::NoTestCase);
+                (result.reason, result.unchecked) = (Some(Reason::NoTestCase), false);
                 result.remaining.retain(|left| *left != Remaining::NoPassingRun);
                 result.leave(Remaining::TestsNotExecuted { count: 1 });
             }
@@ -379,6 +384,9 @@ impl Examination {
         }
         if has_findings {
             self.result.status = TestStatus::Findings;
+        }
+        if self.result.remaining.contains(&Remaining::NoPassingRun) || report.stats.record.is_none() {
+            self.result.unchecked = !first.has_passed;
         }
         self.result.scenarios = report.stats.scenarios;
         self.note_executed(test, first.executed);

@@ -52,8 +52,10 @@ pub(super) struct FirstRun {
     pub executed: Executed,
     /// Why the test failed, if it did.
     pub failure: Option<Reason>,
-    /// The end of its output, if it failed.
+    /// The end of its output, if it failed or was stopped.
     pub output: String,
+    /// It came to its end, and the test's harness accepts that.
+    pub has_passed: bool,
     pub passes_natively: bool,
     pub elapsed: Duration,
     pub runs: u64,
@@ -148,6 +150,7 @@ impl FirstRun {
             executed: Executed::Cases,
             failure: None,
             output: String::new(),
+            has_passed: false,
             passes_natively: false,
             elapsed: run.elapsed,
             runs: 0,
@@ -174,15 +177,19 @@ impl FirstRun {
 
         if may_time_out && Outcome::of(&stage.executor().run_natively()?).inconclusive() {
             (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
+            first.output = tail(&output_of(&run));
         } else if outcome.inconclusive() {
             first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
+            first.output = tail(&output_of(&run));
             // The test's own timeout is not meant for a run with detection, so the hunt makes that run again.
             first.detection.take_if(|_| may_time_out);
         } else if !run.records.has_stalled() && !run.records.ended_early {
             let output = output_of(&run);
             first.executed = executed(test, &run, &outcome, &output);
             // Catch2 fails if its command selects nothing.
-            match failure(&run, &outcome).filter(|_| first.executed != Executed::Nothing) {
+            let failure = failure(&run, &outcome).filter(|_| first.executed != Executed::Nothing);
+            first.has_passed = failure.is_none();
+            match failure {
                 None if has_one_schedule => first.next = Next::SingleThreaded,
                 None => {}
                 Some(reason) => {

@@ -4,7 +4,7 @@ use super::attempts::Attempt;
 use super::{Merged, note_missing};
 use crate::findings::merge;
 use crate::options::Hunt;
-use crate::session::test_suite::{name_tests, tests_as_inputs, untested};
+use crate::session::test_suite::{name_tests, not_passed, tests_as_inputs, untested};
 use crate::shard::job::{Job, Work};
 use crate::shard::record::{self, Body};
 use crate::store::{Store, StoreError, StoredTest};
@@ -214,7 +214,10 @@ impl Total {
         }
         let lacking = note_missing(self.job.count, &self.present, &mut report) + self.failed;
         let trouble = match lacking {
-            0 if work == Work::Tests && !self.interrupted && report.findings.is_empty() => untested(&report.tests),
+            0 if work == Work::Tests && !self.interrupted => {
+                let untested = untested(&report.tests).filter(|_| report.findings.is_empty());
+                untested.or(not_passed(&report.tests))
+            }
             0 => None,
             _ => Some(Trouble::ShardsWithoutResult(lacking)),
         };

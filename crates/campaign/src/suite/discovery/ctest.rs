@@ -9,16 +9,45 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
+/// The value of a variable in CMake's cache.
+fn cached(directory: &Path, name: &str) -> Option<String> {
     let cache = std::fs::read(directory.join("CMakeCache.txt")).ok()?;
-    let cache = String::from_utf8_lossy(&cache);
-    let home = cache
-        .lines()
-        .find_map(|line| line.strip_prefix("CMAKE_HOME_DIRECTORY:INTERNAL="));
-    home.map(PathBuf::from)
+    let value = |line: &str| {
+        Some(
+            line.strip_prefix(name)?
+                .strip_prefix(':')?
+                .split_once('=')?
+                .1
+                .to_owned(),
+        )
+    };
+    String::from_utf8_lossy(&cache).lines().find_map(value)
+}
+
+pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
+    cached(directory, "CMAKE_HOME_DIRECTORY").map(PathBuf::from)
+}
+
+/// The first configuration of a multi-configuration generator in which the most tests are built.
+fn built_configuration(directory: &Path) -> Option<String> {
+    cached(directory, "CMAKE_GENERATOR").filter(|generator| generator.contains("Multi-Config"))?;
+    let built = |name: &&str| {
+        let tests = ctest::show(directory, Some(name)).and_then(|json| ctest::tests(&json));
+        tests
+            .unwrap_or_default()
+            .iter()
+            .filter(|test| !test.command.is_empty())
+            .count()
+    };
+    let names = cached(directory, "CMAKE_CONFIGURATION_TYPES")?;
+    names.rsplit(';').max_by_key(built).map(String::from)
 }
 
 pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<Vec<Test>, String> {
+    let configuration = configuration
+        .map(String::from)
+        .or_else(|| built_configuration(directory));
+    let configuration = configuration.as_deref();
     let listed = ctest::tests(&ctest::show(directory, configuration)?)?;
     let depended_on: HashSet<&str> = listed.iter().flat_map(|test| test.texts("DEPENDS")).collect();
     let test = |listed: &ctest::Test| {

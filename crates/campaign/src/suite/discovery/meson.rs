@@ -47,6 +47,7 @@ for test in pickle.load(open('meson-private/meson_test_setup.dat', 'rb')):
     excluded = suites and mtest.TestHarness.test_in_suites(test, suites)
     details.append({
         'should_fail': bool(fails),
+        'exit_status': getattr(test, 'expected_exitcode', None) or None,
         'env': dict(zip(changed, map(env.get, changed))),
         'timeout_multiplier': setup.timeout_multiplier if setup else None,
         'is_excluded': bool(excluded),
@@ -71,6 +72,7 @@ struct Listed {
 #[derive(Default, Deserialize)]
 struct Details {
     should_fail: bool,
+    exit_status: Option<i32>,
     /// A variable without a value is removed.
     env: BTreeMap<String, Option<String>>,
     timeout_multiplier: Option<f64>,
@@ -121,6 +123,7 @@ fn command(listed: Listed, details: Details, directory: &Path) -> Test {
         expected: Harness {
             failure: details.should_fail.then_some(ExpectedFailure::ExitOrCrash),
             skip_status: Some(SKIPPED),
+            required_status: details.exit_status,
             tap: (listed.protocol == "tap").then_some(details.tap),
             ..Harness::default()
         },

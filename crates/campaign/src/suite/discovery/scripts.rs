@@ -2,17 +2,17 @@
 
 use super::{Discovery, Origin};
 use crate::suite::native;
-use crate::suite::recording::{Context, Recorded, Recording};
+use crate::suite::recording::{self, Context, Recorded, Recording};
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{PREMATURE_EXIT_FILE, Rejection};
-use deadheat_confirm::{End, Harness, Program};
+use deadheat_confirm::{End, Harness, Program, ProgramError, program};
 use deadheat_report::test_result::Reason;
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The directory in a store for programs that a command has built and not kept.
 const PROGRAMS: &str = "programs";
@@ -28,6 +28,8 @@ pub struct TestCommand {
     pub streams: [Stdio; 3],
     /// A harness has started it as one test, and judges its exit status.
     pub is_launched: bool,
+    /// The time that each program may hold it up.
+    pub limit: Duration,
 }
 
 /// How the scripts of build systems are treated.
@@ -38,6 +40,10 @@ pub struct Scripts<'a> {
     pub host: Option<&'a Path>,
     /// The suite's store.
     pub store: &'a Path,
+    /// The source and build directories.
+    pub project: &'a [PathBuf],
+    /// The time that a program may hold up a script which has no timeout of its own.
+    pub limit: &'a dyn Fn(&Test) -> Duration,
     /// Whether the user has interrupted the suite.
     pub must_stop: &'a dyn Fn() -> bool,
 }
@@ -51,7 +57,7 @@ impl Discovery {
         must_stop: &dyn Fn() -> bool,
     ) -> io::Result<(End, bool)> {
         let recording = Recording::new()?;
-        let end = recording.run(&command.program, command.streams, must_stop)?;
+        let end = recording.run(&command.program, command.streams, command.limit, must_stop)?;
         let mut whole = Test::new(&command.name, command.program);
         whole.expected.skip_status = command.is_launched.then_some(77);
         let mut variables = whole.program.environment.iter();
@@ -61,13 +67,17 @@ impl Discovery {
         let outputs = ["/proc/self/fd/1", "/proc/self/fd/2"].map(|path| Path::new(path).metadata().ok());
         let context = Context {
             directory: &whole.program.directory,
+            project: &[],
+            limit: command.limit,
             has_passed: failure.is_none(),
             programs: &store.join(PROGRAMS),
             outputs: &Vec::from_iter(outputs.iter().flatten().map(|file| (file.dev(), file.ino()))),
             rules: (!command.is_launched).then_some(&whole.expected),
         };
         let tests = recording.started(context)?;
-        let has_tests = !tests.is_empty();
+        let has_tests = tests
+            .iter()
+            .any(|test| test.obstacle != Some(Reason::UninstrumentedThreads));
         match command.is_launched {
             true => self.add_of_script(&whole, tests),
             false => tests.into_iter().for_each(|test| self.add_recorded(test)),
@@ -122,7 +132,8 @@ impl Discovery {
         let streams = [Stdio::null(), stdout.try_clone()?.into(), stderr.try_clone()?.into()];
         let (begun, timeout) = (Instant::now(), script.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
         let must_stop = || (scripts.must_stop)() || begun.elapsed() > timeout;
-        let end = recording.run(&script.program, streams, &must_stop);
+        let limit = script.timeout.map_or((scripts.limit)(script), |_| Duration::MAX);
+        let end = recording.run(&script.program, streams, limit, &must_stop);
         let Some(end) = end.ok().filter(|_| !(scripts.must_stop)()) else {
             self.found.tests.push(script.clone());
             return Ok(());
@@ -131,13 +142,26 @@ impl Discovery {
         let failure = native::failure(script, end, &stdout, &stderr);
         let started = recording.started(Context {
             directory: &script.program.directory,
+            project: scripts.project,
+            limit,
             has_passed: failure.is_none(),
             programs: &scripts.store.join(PROGRAMS),
             outputs: &[own_output],
             rules: Some(&script.expected),
         })?;
         if started.is_empty() {
-            self.found.tests.push(script.clone());
+            let mut test = script.clone();
+            match failure {
+                Some(reason) => {
+                    (test.obstacle, test.recorded) = (None, Some(Recorded::ScriptFailed(reason, stdout + &stderr)));
+                }
+                None if native::skips_itself(script, end, &stdout, &stderr) => {
+                    test.obstacle = Some(Reason::SkipsItself)
+                }
+                None if is_compiled_test(script, scripts.project) => {}
+                None => test.obstacle = Some(Reason::PassingScript),
+            }
+            self.found.tests.push(test);
             return Ok(());
         }
         self.add_of_script(script, started);
@@ -186,6 +210,16 @@ impl Discovery {
             _ => self.found.tests.push(test),
         }
     }
+}
+
+/// Whether a test without instrumentation is an executable of the project, and so no script or tool.
+fn is_compiled_test(test: &Test, project: &[PathBuf]) -> bool {
+    let file = &test.program.file;
+    let is_script = matches!(program::check(file), Err(ProgramError::Script(_)));
+    !is_script
+        && project
+            .iter()
+            .any(|directory| recording::is_of_project(file, directory))
 }
 
 /// The script as a test that the host starts.

@@ -121,6 +121,17 @@ fn rules(root: &Invocation, matters: bool, context: Context<'_>) -> Harness {
 /// What distinguishes tests that have the same name.
 type Identity = (Variables, String);
 
+type ByName = BTreeMap<String, BTreeMap<Identity, Test>>;
+
+/// Lists a failure of a program's real run, which the command may have hidden.
+fn add_real_run(by_name: &mut ByName, names: &Names, test: &Test, reason: Reason) {
+    let mut real = Test::new("", test.program.clone());
+    let identity = (names.variables(&test.program), reason.to_string());
+    real.recorded = Some(Recorded::ScriptFailed(reason, String::new()));
+    let name = format!("{} (real run)", names.of(&test.program));
+    by_name.entry(name).or_default().insert(identity, real);
+}
+
 /// The tests of invocations that are in the order of their starts.
 pub(super) fn tests(
     recording: &Arc<Recording>,
@@ -138,7 +149,7 @@ pub(super) fn tests(
         .flat_map(|invocation| &invocation.bound)
         .copied()
         .collect();
-    let mut by_name: BTreeMap<String, BTreeMap<Identity, Test>> = BTreeMap::new();
+    let mut by_name = ByName::new();
     let mut observed: BTreeMap<PathBuf, Vec<&Invocation>> = BTreeMap::new();
     for family in families(invocations) {
         let root = family.members[0];
@@ -152,6 +163,9 @@ pub(super) fn tests(
             () => snapshot.obstacle(),
         };
         let is_threaded = family.any(Invocation::is_threaded);
+        if family.any(|member| member.has_timed_out) {
+            add_real_run(&mut by_name, &names, &test, Reason::Killed(context.limit));
+        }
         for member in &family.members {
             if member.has_races || member.has_observed_threads && obstacle.is_some() {
                 let kept = executable(recording, member, member.program().file, context.programs)?;
@@ -203,10 +217,7 @@ pub(super) fn tests(
         );
         let identity = (names.variables(&test.program), rest);
         if let Some(harm) = hidden.and_then(|status| Outcome::Exit(status).as_harm()) {
-            let mut real = Test::new("", test.program.clone());
-            real.recorded = Some(Recorded::ScriptFailed(Reason::Fails(harm), String::new()));
-            let name = format!("{} (real run)", names.of(&test.program));
-            by_name.entry(name).or_default().insert(identity.clone(), real);
+            add_real_run(&mut by_name, &names, &test, Reason::Fails(harm));
         }
         by_name
             .entry(names.of(&test.program))

@@ -18,6 +18,9 @@ pub(super) const HARNESS_FILES: [&str; 4] = [
     "TEST_SHARD_STATUS_FILE",
 ];
 
+/// The name of an empty file that the tool adds to the directory of an invocation which it kills.
+pub(super) const TIMED_OUT: &str = "timed-out";
+
 #[derive(Debug, Default)]
 pub(super) struct Invocation {
     pub id: u32,
@@ -36,6 +39,8 @@ pub(super) struct Invocation {
     pub is_stdin_unread: bool,
     pub names_pipe: bool,
     pub is_lost: bool,
+    /// The tool has killed it, because it did not end.
+    pub has_timed_out: bool,
 }
 
 pub(super) fn path(bytes: &[u8]) -> &Path {
@@ -69,6 +74,7 @@ impl Invocation {
             own.has_unobserved_threads |= name == marker::THREADS;
             own.is_stdin_unread |= name == marker::STDIN_UNREAD;
             own.names_pipe |= name == marker::PIPE;
+            own.has_timed_out |= name == TIMED_OUT;
             own.is_lost |= name == marker::LOST;
             own.is_observed |= name == layout::RECORD;
             was_refused |= name.starts_with(marker::REFUSED);
@@ -110,7 +116,7 @@ impl Invocation {
             name: words.next().unwrap_or_default(),
             args: words.collect(),
             directory: path(&self.command.directory).into(),
-            environment: variables.map(|(name, value)| (name.into(), value.into())).collect(),
+            environment: variables.filter_map(super::preload::removed).collect(),
             stdin: Vec::new(),
             chosen: Chosen::default(),
         }

@@ -3,17 +3,18 @@
 //! Only cargo knows the directory, environment and arguments of each, so `cargo test` is run with a runner that records
 //! its command and starts nothing.
 
-use super::Place;
 use super::cargo_runner::Runner;
+use super::{Place, doc_tests};
 use crate::cli::cargo::{build_tests, finished, of_cargo};
 use crate::cli::refusal::Refusal;
-use crate::driver::DriverError;
-use crate::driver::rust::cargo::{Cargo, before_dashes, names, runner};
+use crate::driver::rust::cargo::{self, Cargo, before_dashes, chooses_tests, names, runner};
 use clap::Args;
-use deadheat_campaign::confirm::Program;
+use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::report::notice::SuiteNotice;
 use deadheat_campaign::suite::discovery::Discovery;
+use deadheat_campaign::suite::test_case::Test;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::ffi::OsString;
 use std::io::Write;
@@ -114,20 +115,56 @@ pub fn record(arguments: &[OsString]) -> ExitCode {
     append().map_or_else(|error| crate::cli::refusal::failed(&error), |()| ExitCode::SUCCESS)
 }
 
-/// Builds the tests of the workspace around `directory` and adds them. Continues with the workspace's store, or breaks with
-/// cargo's status if it failed or was only asked to build.
+/// Builds the tests of the workspace around `directory` and adds them. Documentation tests run if `is_wanted` says so. Continues
+/// with the workspace's store, or breaks with cargo's status if it failed or was only asked to build.
 pub fn discover(
     directory: &Path,
     arguments: &[OsString],
     discovery: &mut Discovery,
+    is_wanted: &dyn Fn(&Test) -> bool,
 ) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
-    let mut in_workspace = || -> Result<_, Box<dyn Error>> {
+    if names(before_dashes(arguments), "--doc") {
+        let why = "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it";
+        return Err(Refusal::Failed(why.into()));
+    }
+    in_copy(directory, arguments, |cargo, arguments| {
+        let programs = match list(cargo, arguments, discovery)? {
+            ControlFlow::Continue(programs) => programs,
+            ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
+        };
+        for (package, program) in programs {
+            discovery.add_cargo_target(target_name(&package, &program.file), program);
+        }
+        let documentation = Test::new(doc_tests::NAME, Program::find(cargo::program().as_ref(), Vec::new())?);
+        if !chooses_tests(arguments)
+            && is_wanted(&documentation)
+            && let Some(output) = doc_tests::run(cargo, arguments)?
+        {
+            let end = End::Exit(output.status.code().unwrap_or(1));
+            discovery.add_if_failed(documentation, end, String::from_utf8_lossy(&output.stdout).into_owned());
+        }
+        Ok(ControlFlow::Continue(cargo.store()))
+    })
+}
+
+/// Calls `build` with a cargo that builds a copy of the workspace around `directory`, and with the arguments for that copy.
+fn in_copy<T>(
+    directory: &Path,
+    arguments: &[OsString],
+    build: impl FnOnce(&Cargo, &[OsString]) -> Result<T, Box<dyn Error>>,
+) -> Result<T, Refusal> {
+    let in_workspace = || -> Result<T, Box<dyn Error>> {
         // Cargo and rustup read their configuration from the current directory. No other thread is running yet.
         let before = std::env::current_dir()?;
         std::env::set_current_dir(directory)?;
-        let found = list(arguments, discovery);
+        let mut cargo = Cargo::prepare(arguments)?;
+        let copied = cargo.make_private(arguments);
+        let (arguments, _lock) =
+            copied.map_err(|error| format!("the workspace cannot be copied for its build: {error}"))?;
+        let result = build(&cargo, &arguments);
+        cargo.settle()?;
         std::env::set_current_dir(before)?;
-        found
+        result
     };
     in_workspace().map_err(|error| Refusal::Failed(error.to_string()))
 }
@@ -147,32 +184,64 @@ pub fn remember_build(places: &[Place], store: &Path) {
     };
 }
 
-/// Builds the tests of a store's last cargo suite again, if this program is one of them.
-pub fn rebuild(store: &Path, program: &Path) -> Result<(), Refusal> {
+/// Builds a program again if it is a test of the store's last cargo suite, and returns its path. That changes with the
+/// package's dependencies.
+pub fn rebuild(store: &Path, program: &Path) -> Result<Option<PathBuf>, Refusal> {
     let build = std::fs::read(store.join(BUILD)).unwrap_or_default();
-    let is_test = program.parent().is_some_and(|directory| directory.ends_with("deps"));
-    let Some((directory, mut arguments)) = serde_json::from_slice::<(OsString, Vec<OsString>)>(&build)
-        .ok()
-        .filter(|_| is_test)
-    else {
-        return Ok(());
+    let Ok((directory, arguments)) = serde_json::from_slice::<(OsString, Vec<OsString>)>(&build) else {
+        return Ok(None);
     };
-    arguments.insert(0, "--no-run".into());
-    match discover(directory.as_ref(), &arguments, &mut Discovery::default())? {
-        ControlFlow::Break(status) if status != ExitCode::SUCCESS => Err(Refusal::Failed(
-            "cargo could not build the tests, so nothing was verified".into(),
-        )),
-        _ => Ok(()),
-    }
+    in_copy(directory.as_ref(), &arguments, |cargo, arguments| {
+        let name = crate_name(program);
+        let is_built = cargo
+            .target()
+            .canonicalize()
+            .is_ok_and(|target| program.starts_with(target));
+        if !is_built || program.file_name().is_some_and(|file| *file == *name) {
+            return Ok(None);
+        }
+        // Another selection of packages would have other features, so only the targets are narrowed.
+        let own = cargo
+            .targets()
+            .into_iter()
+            .filter(|target| target.name.replace('-', "_") == name);
+        let selection = own.map(|target| match target.kind.first().map_or("", String::as_str) {
+            kind @ ("bin" | "test" | "example" | "bench") => format!("--{kind}={}", target.name),
+            _ => "--lib".into(),
+        });
+        let selection = BTreeSet::from_iter(selection.filter(|_| !chooses_tests(arguments)));
+        let arguments = Vec::from_iter(arguments.iter().cloned().chain(selection.into_iter().map(Into::into)));
+        let ControlFlow::Continue(built) = list(cargo, &arguments, &mut Discovery::default())? else {
+            return Err("cargo could not build the test, so nothing was verified".into());
+        };
+        let alike = Vec::from_iter(
+            built
+                .into_iter()
+                .map(|(_, new)| new.file)
+                .filter(|new| crate_name(new) == name),
+        );
+        match &alike[..] {
+            _ if alike.iter().any(|new| new == program) => Ok(None),
+            [only] => Ok(Some(only.clone())),
+            _ => Err(format!(
+                "cargo no longer builds {}, so nothing was verified; name the new executable after `--`",
+                program.display()
+            )
+            .into()),
+        }
+    })
 }
 
-fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow<ExitCode, PathBuf>, Box<dyn Error>> {
-    if names(before_dashes(arguments), "--doc") {
-        let why = "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it";
-        return Err(DriverError::Refused(why.into()).into());
-    }
-    let cargo = Cargo::prepare(arguments)?;
-    let for_tests = match build_tests(&cargo, arguments.to_vec())? {
+/// The test executables of a workspace, each with the name of its package.
+type Executables = Vec<(String, Program)>;
+
+/// Builds the test executables. Breaks with cargo's status if it failed or was only asked to build.
+fn list(
+    cargo: &Cargo,
+    arguments: &[OsString],
+    discovery: &mut Discovery,
+) -> Result<ControlFlow<ExitCode, Executables>, Box<dyn Error>> {
+    let for_tests = match build_tests(cargo, arguments.to_vec())? {
         ControlFlow::Continue(arguments) => arguments,
         ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
     };
@@ -185,21 +254,20 @@ fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow
     if status != ExitCode::SUCCESS || names(before_dashes(arguments), "--no-run") {
         return Ok(ControlFlow::Break(of_cargo(status)));
     }
-    let configured = Runner::configured(&cargo, &for_tests)?;
-    for (package, mut program) in take_recorded(log.path())? {
-        if let Some(runner) = &configured {
-            program = as_started_by(runner, program, &words, log.path())?;
+    let mut programs = take_recorded(log.path())?;
+    if let Some(runner) = Runner::configured(cargo, &for_tests)? {
+        for (_, program) in &mut programs {
+            *program = as_started_by(&runner, program.clone(), &words, log.path())?;
         }
-        discovery.add_cargo_target(target_name(&package, &program.file), program);
+        if !runner.is_env() {
+            discovery.note(SuiteNotice::CargoRunner(runner.command()).into());
+        }
     }
-    if let Some(runner) = configured.filter(|runner| !runner.is_env()) {
-        discovery.note(SuiteNotice::CargoRunner(runner.command()).into());
-    }
-    Ok(ControlFlow::Continue(cargo.store()))
+    Ok(ControlFlow::Continue(programs))
 }
 
 /// Empties the log, and returns its commands with their packages.
-fn take_recorded(log: &Path) -> Result<Vec<(String, Program)>, Box<dyn Error>> {
+fn take_recorded(log: &Path) -> Result<Executables, Box<dyn Error>> {
     let mut commands = Vec::new();
     for line in std::fs::read_to_string(log)?.lines() {
         let recorded: Recorded = serde_json::from_str(line)?;
@@ -241,10 +309,19 @@ fn as_started_by(runner: &Runner, test: Program, recorder: &[OsString], log: &Pa
     Ok(program)
 }
 
+/// The name of an executable without cargo's hash.
+fn crate_name(executable: &Path) -> String {
+    let file = executable.file_name().unwrap_or_default().to_string_lossy();
+    let is_hash = |(_, hash): &(&str, &str)| hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+    file.rsplit_once('-')
+        .filter(is_hash)
+        .map_or(&*file, |(name, _)| name)
+        .into()
+}
+
 /// `PACKAGE` for a package's own crate and `PACKAGE::TARGET` for its other targets, as in cargo-nextest.
 fn target_name(package: &str, executable: &Path) -> String {
-    let file = executable.file_name().unwrap_or_default().to_string_lossy();
-    match file.rsplit_once('-').map_or(&*file, |(name, _hash)| name) {
+    match crate_name(executable) {
         name if name == package.replace('-', "_") => package.into(),
         name => format!("{package}::{name}"),
     }

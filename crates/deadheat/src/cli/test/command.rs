@@ -5,10 +5,11 @@ use crate::cli::refusal::Refusal;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::Format;
+use deadheat_campaign::session::test_suite::DEFAULT_LIMIT;
 use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};
 use deadheat_campaign::suite::test_case::Test;
-use deadheat_campaign::{HuntError, Options, store};
-use std::ffi::OsStr;
+use deadheat_campaign::{HuntError, store};
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -40,19 +41,23 @@ pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
     Ok(Place::Command(name, shell))
 }
 
-/// The place of a test command that deadheat has chosen for a project.
-pub(super) fn in_directory(words: &[std::ffi::OsString], directory: PathBuf) -> Result<Place, Refusal> {
-    let words = words.iter().map(|word| shell_word(word.as_encoded_bytes()));
-    let mut place = place(Vec::from_iter(words).join(" ").as_ref())?;
-    if let Place::Command(_, shell) = &mut place {
-        shell.environment.retain(|(name, _)| name != "PWD");
-        shell.directory = directory;
+/// The place of a test command that deadheat has chosen for a project. The `launcher` starts it.
+pub(super) fn in_private_build(
+    launcher: &[OsString],
+    words: &[OsString],
+    directory: PathBuf,
+) -> Result<Place, Refusal> {
+    let quoted = words.iter().map(|word| shell_word(word.as_encoded_bytes()));
+    let mut place = place(Vec::from_iter(quoted).join(" ").as_ref())?;
+    if let Place::Command(_, command) = &mut place {
+        (command.file, command.name) = (launcher[0].clone().into(), launcher[0].clone());
+        (command.args, command.directory) = ([&launcher[1..], words].concat(), directory);
     }
     Ok(place)
 }
 
 /// A command with this process's whole environment, since it may build with deadheat too.
-pub(super) fn program(name: &OsStr, arguments: &[std::ffi::OsString]) -> Result<Program, Refusal> {
+pub(super) fn program(name: &OsStr, arguments: &[OsString]) -> Result<Program, Refusal> {
     let mut program = Program::find(name, arguments.to_vec()).map_err(HuntError::from)?;
     program.environment = std::env::vars_os().collect();
     Ok(program)
@@ -69,8 +74,9 @@ impl TestOptions {
         name: &str,
         shell: &Program,
         discovery: &mut Discovery,
-        options: &Options,
+        prepared: &Prepared,
     ) -> Result<(), Refusal> {
+        let options = &prepared.options;
         let is_reserved = self.output.format != Format::Human && self.output.output.is_none();
         let stdout = if is_reserved {
             io::stderr().into()
@@ -89,6 +95,7 @@ impl TestOptions {
             program,
             streams: [Stdio::inherit(), stdout, Stdio::inherit()],
             is_launched: false,
+            limit: prepared.longest_limit(),
         };
         let added = discovery.add_command(command, &store, &|| options.interrupted.load(Relaxed));
         let (failure, advice) = match added.map_err(not_recorded)? {
@@ -107,6 +114,7 @@ impl TestOptions {
         &self,
         discovery: &mut Discovery,
         store: &Path,
+        project: &[PathBuf],
         prepared: &Prepared,
     ) -> Result<(), Refusal> {
         let host = self.hunts_whole_scripts.then(|| script_host(store)).transpose();
@@ -116,6 +124,12 @@ impl TestOptions {
             is_selected: &|test: &Test| self.selects(test) && !settings(test, prepared, self.completeness).skip,
             host: host.as_deref(),
             store,
+            project,
+            limit: &|test: &Test| {
+                settings(test, prepared, self.completeness)
+                    .limit
+                    .unwrap_or(DEFAULT_LIMIT)
+            },
             must_stop: &|| prepared.options.interrupted.load(Relaxed),
         };
         discovery.add_scripts(&scripts).map_err(not_recorded)

@@ -1,7 +1,7 @@
 //! `deadheat flaky`: what the failure of one test depends on.
 
 use super::{Place, Test, cargo_targets, places, recognised};
-use crate::cli::project::{Kind, Project};
+use crate::cli::project::Kind;
 use crate::cli::refusal::Refusal;
 use crate::cli::{duration, output};
 use clap::{Args, FromArgMatches};
@@ -125,18 +125,6 @@ fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Resul
     }
 }
 
-/// Builds a project with the options of the last `deadheat test` there.
-fn build(project: &Project) -> Result<Place, Refusal> {
-    if project.kind == Kind::Make {
-        return Err(Refusal::Usage(
-            "a makefile does not list its tests; build them with `deadheat build -- make check`, and name the test's command: \
-             deadheat flaky -- PROGRAM ARGS"
-                .into(),
-        ));
-    }
-    recognised::build(Project::of_program(&project.directory()).as_ref().unwrap_or(project))
-}
-
 fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
     let question = Question {
         message: arguments.message.clone(),
@@ -149,17 +137,32 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
         None => None,
     };
     let project = recognised::project(&test).filter(|_| command.is_none());
-    let place = match (&command, &project) {
-        (Some(program), _) => Place::Executable(program.clone()),
-        (None, Some(project)) => build(project)?,
-        (None, None) => places(&test)?.remove(0),
+    let (prepared, place) = match &project {
+        Some(project) if project.kind == Kind::Make => {
+            return Err(Refusal::Usage(
+                "a makefile does not list its tests; build them with `deadheat build -- make check`, and name the test's \
+                 command: deadheat flaky -- PROGRAM ARGS"
+                    .into(),
+            ));
+        }
+        Some(project) => {
+            let prepared = test.options.prepare(&[project.source().into()])?;
+            let place = test.options.build(project, &prepared, false)?;
+            (prepared, place)
+        }
+        None => {
+            let place = match &command {
+                Some(program) => Place::Executable(program.clone()),
+                None => places(&test)?.remove(0),
+            };
+            (test.options.prepare(&place.homes())?, place)
+        }
     };
     let given = &mut test.options;
-    let prepared = given.prepare(&place.homes())?;
     let mut discovery = Discovery::default();
     let default_store = match &command {
         Some(program) => prepared.options.store_directory(program),
-        None => match given.discover(&place, &mut discovery, &prepared.options)? {
+        None => match given.discover(&place, &mut discovery, &prepared)? {
             ControlFlow::Continue(store) => project.map_or(store, |project| project.source().join(DIRECTORY)),
             ControlFlow::Break(status) => return Ok(status),
         },

@@ -129,6 +129,7 @@ impl Launch {
             program,
             streams: [Stdio::inherit(), Stdio::inherit(), Stdio::inherit()],
             is_launched: true,
+            limit: prepared.longest_limit(),
         };
         let mut discovery = Discovery::default();
         let added = discovery.add_command(command, &store, &|| interrupted.load(Relaxed));

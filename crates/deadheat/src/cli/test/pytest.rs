@@ -26,12 +26,7 @@ struct Node {
 
 /// The command that collects the tests. Without `interpreter`, that is the first of `python` and `python3` on `PATH`.
 pub fn command(interpreter: Option<&OsStr>, threads: u32, arguments: &[OsString]) -> Result<Program, Refusal> {
-    let usual = if Program::find("python".as_ref(), Vec::new()).is_ok() {
-        "python"
-    } else {
-        "python3"
-    };
-    let mut program = python::find(interpreter.unwrap_or(usual.as_ref()), Vec::new()).map_err(Refusal::Failed)?;
+    let mut program = python::find(python::interpreter(interpreter), Vec::new()).map_err(Refusal::Failed)?;
     if !program.is_python() {
         return Err(Refusal::Usage(format!(
             "{} is not named like a Python interpreter",
@@ -56,6 +51,7 @@ pub fn discover(command: &Program, discovery: &mut Discovery) -> Result<(), Refu
     option.push(list.path());
     let mut pytest = Command::new(&command.file);
     pytest.args(&command.args).arg(option).stdin(Stdio::null());
+    pytest.current_dir(&command.directory);
     let output = pytest.output().map_err(|error| failed(&error))?;
     if !matches!(output.status.code(), Some(0 | NO_TESTS)) {
         let printed = [output.stdout, output.stderr].concat();

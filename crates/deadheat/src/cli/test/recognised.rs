@@ -1,21 +1,30 @@
 //! `deadheat test` without a path, in the sources of a project that deadheat builds itself.
 
-use super::{Place, Test, TestOptions, command};
-use crate::cli::project::{Kind, Project};
+use super::{Place, Prepared, Test, TestOptions, command, pytest, settings};
+use crate::cli::project::{Built, Kind, Project, Wanted};
 use crate::cli::refusal::Refusal;
 use deadheat_campaign::report::Notice;
+use deadheat_campaign::report::test_result::{Reason, TestResult};
 use deadheat_campaign::store;
 use deadheat_campaign::suite::discovery::BuildSystem;
+use deadheat_campaign::suite::test_case;
 use std::process::ExitCode;
 
 /// The project to build, if nothing is named and the current directory is neither a build directory nor cargo's.
 pub(super) fn project(test: &Test) -> Option<Project> {
     let here = std::env::current_dir().ok()?;
     let is_named = !test.paths.is_empty() || test.command.is_some() || test.pytest || !test.cargo.words().is_empty();
-    let project =
-        Project::recognise(&here, &test.arguments).filter(|_| !is_named && BuildSystem::of(&here).is_none())?;
-    // A makefile anywhere in a cargo workspace only wraps cargo.
-    let depth = if project.kind == Kind::Make { usize::MAX } else { 1 };
+    // `--` without any option after it forgets the options of the last build.
+    let has_arguments = !test.arguments.is_empty() || std::env::args_os().next_back().is_some_and(|last| last == "--");
+    let project = Project::recognise(&here, has_arguments.then_some(&test.arguments));
+    let mut project = project.filter(|_| !is_named && BuildSystem::of(&here).is_none())?;
+    (project.configuration, project.interpreter) = (test.options.build_config.clone(), test.python.clone());
+    let depth = match project.kind {
+        // A makefile anywhere in a cargo workspace only wraps cargo.
+        Kind::Make => usize::MAX,
+        Kind::CMake | Kind::Meson => 1,
+        Kind::Python => 0,
+    };
     let is_cargos = here
         .ancestors()
         .take(depth)
@@ -23,25 +32,63 @@ pub(super) fn project(test: &Test) -> Option<Project> {
     (!is_cargos).then_some(project)
 }
 
-/// Builds a project, and returns where its tests are.
-pub(super) fn build(project: &Project) -> Result<Place, Refusal> {
-    Ok(match (project.build()?, project.kind) {
-        (Some(words), _) => command::in_directory(&words, project.directory())?,
-        (None, Kind::Meson) => Place::Build(BuildSystem::Meson, project.directory()),
-        (None, _) => Place::Build(BuildSystem::CMake, project.directory()),
-    })
+/// Whether a test may have lacked something that only the default target builds, such as a plugin or a data file.
+pub(super) fn may_lack_target(test: &TestResult) -> bool {
+    test.fails_by_itself() || matches!(test.reason, Some(Reason::SkipsItself | Reason::SetupFailed(_)))
 }
 
 impl TestOptions {
     /// Builds a project and tests it. Its store is beside the sources, where other commands look first.
     pub(super) fn serve_project(&mut self, project: &Project, notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let prepared = self.prepare(&[project.source().into()])?;
-        let place = build(project)?;
-        self.serve_prepared(
-            &[place],
-            &prepared,
-            Some(project.source().join(store::DIRECTORY)),
-            notices,
-        )
+        let store = Some(project.source().join(store::DIRECTORY));
+        let place = self.build(project, &prepared, true)?;
+        if let Some(status) = self.serve_prepared(&[place], &prepared, store.clone(), notices.clone())? {
+            return Ok(status);
+        }
+        anstream::eprintln!(
+            "deadheat: a test may need more than its own targets, so all are built and the tests run again"
+        );
+        let place = self.build(project, &prepared, false)?;
+        Ok(self
+            .serve_prepared(&[place], &prepared, store, notices)?
+            .unwrap_or_default())
+    }
+
+    /// Builds a project, and returns where its tests are. If it `may_narrow`, a selection of tests gets only their targets.
+    pub(super) fn build(&mut self, project: &Project, prepared: &Prepared, may_narrow: bool) -> Result<Place, Refusal> {
+        let is_skipped = |test: &test_case::Test| settings(test, prepared, self.completeness).skip;
+        let is_selected = |test: &test_case::Test| self.selects(test) && !is_skipped(test);
+        let wanted = match may_narrow && !(self.filter.is_empty() && self.label.is_empty()) {
+            true => Wanted::Selection {
+                is_selected: &is_selected,
+                filters: &self.filter,
+            },
+            false => Wanted::Suite {
+                is_skipped: &is_skipped,
+            },
+        };
+        match project.build(wanted)? {
+            Built::Directory {
+                system,
+                directory,
+                configuration,
+                is_partial,
+            } => {
+                (self.build_config, self.has_partial_build) = (configuration.or(self.build_config.take()), is_partial);
+                Ok(Place::Build(system, directory))
+            }
+            Built::Command {
+                launcher,
+                words,
+                directory,
+            } => command::in_private_build(&launcher, &words, directory),
+            Built::Package { interpreter, directory } => {
+                let mut command = pytest::command(Some(interpreter.as_ref()), self.python_threads, &[])?;
+                command.environment.retain(|(name, _)| name != "PWD");
+                command.directory = directory;
+                Ok(Place::Pytest(command))
+            }
+        }
     }
 }

@@ -14,12 +14,17 @@ use super::toolchain::Toolchain;
 use super::own_name;
 use crate::driver::error::DriverError;
 use crate::driver::installation::Parts;
+use crate::driver::private_build::{Needs, PrivateBuild};
+
+const MANIFEST: &str = "--manifest-path";
 
 /// A cargo that builds with deadheat.
 #[derive(Clone, Debug)]
 pub struct Cargo {
     program: PathBuf,
     target: PathBuf,
+    metadata: Metadata,
+    private: Option<PrivateBuild>,
 }
 
 impl Cargo {
@@ -36,8 +41,57 @@ impl Cargo {
     /// Finds cargo and the workspace.
     pub fn find(arguments: &[OsString]) -> Result<Cargo, DriverError> {
         let program = program();
-        let target = target_directory(&program, arguments)?;
-        Ok(Cargo { program, target })
+        let metadata = read_metadata(&program, arguments)?;
+        let target = metadata.target_directory.join("deadheat");
+        Ok(Cargo { program, target, metadata, private: None })
+    }
+
+    /// Makes all further commands build in a copy of the workspace, and returns the arguments that select the same packages
+    /// there. They still run in the current directory, so that cargo reads the user's configuration. Other processes wait
+    /// while the file is open.
+    pub fn make_private(&mut self, arguments: &[OsString]) -> std::io::Result<(Vec<OsString>, std::fs::File)> {
+        let own = before_dashes(arguments);
+        let here = std::env::current_dir()?;
+        let nearest = || here.ancestors().map(|above| above.join("Cargo.toml")).find(|file| file.is_file());
+        let manifest = values(own, MANIFEST).last().map(PathBuf::from).or_else(nearest).unwrap_or_default();
+        let package = here.join(manifest).with_file_name("").canonicalize()?;
+        let (private, lock) = PrivateBuild::claim(&self.metadata.workspace_root, &self.target)?;
+        // Cargo marks its directory as a cache only if it makes that itself.
+        std::fs::write(self.target.join("CACHEDIR.TAG"), "Signature: 8a477f597d28d172789f06886806bc55\n")?;
+        private.update(&Needs {
+            is_incremental: true,
+            ordinary_build: self.metadata.target_directory.canonicalize().ok(),
+            ..Needs::default()
+        })?;
+        let is_manifest = |at: usize| at < own.len() && (names(&own[at..=at], MANIFEST) || at > 0 && own[at - 1] == MANIFEST);
+        let others = (0..arguments.len()).filter(|at| !is_manifest(*at)).map(|at| arguments[at].clone());
+        let copy = private.copy_of(&package).join("Cargo.toml");
+        self.private = Some(private);
+        Ok(([MANIFEST.into(), copy.into()].into_iter().chain(others).collect(), lock))
+    }
+
+    /// Keeps what the build has changed in the copy, such as `Cargo.lock`.
+    pub fn settle(&self) -> std::io::Result<()> {
+        self.private.as_ref().map_or(Ok(()), PrivateBuild::settle)
+    }
+
+    /// The targets of the workspace's packages.
+    pub fn targets(&self) -> Vec<&Target> {
+        self.metadata.packages.iter().flat_map(|package| &package.targets).collect()
+    }
+
+    fn command_in(&self, directory: &Path) -> Command {
+        let mut command = match &self.private {
+            Some(private) => private.command(&self.program),
+            None => Command::new(&self.program),
+        };
+        command.env("CARGO_TARGET_DIR", directory).env("CARGO_BUILD_BUILD_DIR", directory);
+        command
+    }
+
+    /// cargo with the user's compiler, in a build directory that is not the user's.
+    pub fn native_command(&self) -> Command {
+        self.command_in(&self.target.join("native"))
     }
 
     /// The directory of the instrumented build.
@@ -57,7 +111,7 @@ impl Cargo {
         arguments: &[OsString],
         runner: Option<&[OsString]>,
     ) -> Result<Command, DriverError> {
-        let mut command = Command::new(&self.program);
+        let mut command = self.command_in(&self.target);
         command.args(name.split(' '));
         if !names(before_dashes(arguments), "--target") {
             command.args(["--target", TARGET]);
@@ -68,7 +122,6 @@ impl Cargo {
             self.set_runner(&mut command, own, runner);
         }
         command.args(programs);
-        command.env("CARGO_TARGET_DIR", &self.target);
         command.env("RUSTC_WRAPPER", own_name("deadheat-rustc")?);
         command.env_remove("RUSTC_WORKSPACE_WRAPPER");
         for (variable, driver) in [("CC", "deadheat-cc"), ("CXX", "deadheat-c++")] {
@@ -129,7 +182,7 @@ pub fn names(arguments: &[OsString], option: &str) -> bool {
 fn metadata(cargo: &Path, arguments: &[OsString]) -> Command {
     let mut command = Command::new(cargo);
     command.args(["metadata", "--no-deps", "--format-version", "1"]);
-    for option in ["--manifest-path", "--config"] {
+    for option in [MANIFEST, "--config"] {
         for value in values(before_dashes(arguments), option) {
             command.arg(option).arg(value);
         }
@@ -137,15 +190,15 @@ fn metadata(cargo: &Path, arguments: &[OsString]) -> Command {
     command
 }
 
-/// Where deadheat builds in this workspace.
-fn target_directory(cargo: &Path, arguments: &[OsString]) -> Result<PathBuf, DriverError> {
+/// What cargo says about the workspace.
+fn read_metadata(cargo: &Path, arguments: &[OsString]) -> Result<Metadata, DriverError> {
     let output = metadata(cargo, arguments).output().map_err(|source| DriverError::Start {
         program: cargo.to_owned(),
         source,
     })?;
     let found = serde_json::from_slice::<Metadata>(&output.stdout).ok();
     match found.filter(|_| output.status.success()) {
-        Some(metadata) => Ok(metadata.target_directory.join("deadheat")),
+        Some(metadata) => Ok(metadata),
         None => Err(DriverError::Refused(
             String::from_utf8_lossy(&output.stderr)
                 .trim()
@@ -156,9 +209,29 @@ fn target_directory(cargo: &Path, arguments: &[OsString]) -> Result<PathBuf, Dri
 }
 
 /// What is read of `cargo metadata`.
-#[derive(serde::Deserialize)]
+#[derive(Clone, Debug, serde::Deserialize)]
 struct Metadata {
     target_directory: PathBuf,
+    workspace_root: PathBuf,
+    packages: Vec<Package>,
+}
+
+#[derive(Clone, Debug, serde::Deserialize)]
+struct Package {
+    targets: Vec<Target>,
+}
+
+/// A library, program, test, example or benchmark of a package.
+#[derive(Clone, Debug, serde::Deserialize)]
+pub struct Target {
+    /// Its name.
+    pub name: String,
+    /// `bin`, `test`, `example`, `bench`, or the crate types of a library.
+    pub kind: Vec<String>,
+    /// Its first source file.
+    pub src_path: PathBuf,
+    /// Whether `cargo test` runs the examples in its documentation.
+    pub doctest: bool,
 }
 
 /// The values of an option, joined or not.

@@ -76,6 +76,7 @@ fn run(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     }
     let words = command_line::plan(&line, rest, sites, &parts, &linker()?)?;
     let mut command = Command::new(&rustc);
+    command.args(super::prefix_map::of_private_build().map(|mapping| format!("--remap-path-prefix={mapping}")));
     command.args(&words);
     command.envs(plugin.map(|plugin| (link::LLVM_VARIABLE, plugin.clang.major.to_string())));
     // The plugin's option is one of those that rustc keeps to itself; language features stay as they were.

@@ -1,0 +1,70 @@
+//! Gives a command the library `preload.c`, and keeps that library out of the runs of tests.
+
+use deadheat_confirm::user_cache;
+use std::ffi::{OsStr, OsString};
+use std::io::{self, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+/// The dynamic loader's list of libraries.
+pub const VARIABLE: &str = "LD_PRELOAD";
+/// The directory of the compiler drivers. Where it is set, the library starts them in place of the machine's compilers.
+pub const DRIVERS_VARIABLE: &str = "DEADHEAT_DRIVERS";
+/// The file of a recording in which the library lists uninstrumented executables that have started threads.
+pub(super) const THREADED: &str = "threaded";
+
+const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/preload.so"));
+const SUFFIX: &str = "-deadheat-preload.so";
+
+/// The loader splits its list at these bytes, and has no way to escape them.
+fn is_separator(byte: &u8) -> bool {
+    b" :".contains(byte)
+}
+
+/// Writes the library to a directory, unless it is there. It stays, because a daemon of the command may outlive the tool.
+fn install(directory: &Path) -> io::Result<PathBuf> {
+    let name = format!(
+        "{}-{:.16}{SUFFIX}",
+        rustix::process::geteuid().as_raw(),
+        blake3::hash(LIBRARY).to_hex()
+    );
+    let file = directory.join(name);
+    if file.as_os_str().as_bytes().iter().any(is_separator) {
+        return Err(io::Error::other(format!(
+            "{} has a blank or a colon",
+            directory.display()
+        )));
+    }
+    // Another user may have put a file of this name into a shared directory.
+    let is_own =
+        |file: std::fs::Metadata| std::os::unix::fs::MetadataExt::uid(&file) == rustix::process::geteuid().as_raw();
+    if !file.symlink_metadata().is_ok_and(is_own) {
+        std::fs::create_dir_all(directory)?;
+        let mut draft = tempfile::NamedTempFile::new_in(directory)?;
+        draft.write_all(LIBRARY)?;
+        draft.as_file().set_permissions(PermissionsExt::from_mode(0o755))?;
+        draft.persist(&file)?;
+    }
+    Ok(file)
+}
+
+/// The value of [`VARIABLE`] with the library after those that it lists already.
+pub fn added(known: Option<&OsStr>) -> io::Result<OsString> {
+    let cached = user_cache::directory().and_then(|cache| install(&cache));
+    let library = cached.or_else(|_| install(Path::new("/tmp")))?;
+    Ok(match known.and_then(|known| removed((VARIABLE.as_ref(), known))) {
+        Some((_, others)) => [&*others, library.as_os_str()].join(OsStr::new(":")),
+        None => library.into(),
+    })
+}
+
+/// An environment variable as it would be without the library. None if it would not be set.
+pub(super) fn removed((name, value): (&OsStr, &OsStr)) -> Option<(OsString, OsString)> {
+    if name != VARIABLE {
+        return Some((name.into(), value.into()));
+    }
+    let files = value.as_bytes().split(is_separator);
+    let others = Vec::from_iter(files.filter(|file| !file.is_empty() && !file.ends_with(SUFFIX.as_bytes())));
+    (!others.is_empty()).then(|| (name.into(), OsStr::from_bytes(&others.join(&b':')).into()))
+}

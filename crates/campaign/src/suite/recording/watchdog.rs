@@ -1,0 +1,58 @@
+//! Kills an instrumented program that never ends, so that the real run of its test command can go on.
+//!
+//! The time counts from the last start of any instrumented program, and the youngest one is killed. So a runner that lives as
+//! long as its tests is spared. A server is spared too, since the command ends it.
+
+use super::invocation::{Invocation, TIMED_OUT};
+use deadheat_confirm::run::tied;
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::time::{Duration, Instant, SystemTime};
+
+pub(super) struct Watchdog {
+    /// The directory of the invocations.
+    directory: PathBuf,
+    /// The process from which those of the command descend.
+    supervisor: u32,
+    limit: Duration,
+    /// The directory's time of modification, and when that was first seen.
+    latest: Cell<(Option<SystemTime>, Instant)>,
+}
+
+impl Watchdog {
+    pub fn new(directory: PathBuf, supervisor: u32, limit: Duration) -> Watchdog {
+        Watchdog {
+            directory,
+            supervisor,
+            limit,
+            latest: Cell::new((None, Instant::now())),
+        }
+    }
+
+    /// Kills a program if its time is over. The caller repeats this while the command runs.
+    pub fn check(&self) {
+        let modified = self
+            .directory
+            .metadata()
+            .and_then(|directory| directory.modified())
+            .ok();
+        let (known, since) = self.latest.get();
+        if modified == known && since.elapsed() <= self.limit {
+            return;
+        }
+        if let Some(stuck) = (modified == known).then(|| self.youngest_running()).flatten() {
+            // Without the file, the test is still hunted, and fails there.
+            let _ = std::fs::write(stuck.directory.join(TIMED_OUT), "");
+            tied::kill(stuck.command.process);
+        }
+        self.latest.set((modified, Instant::now()));
+    }
+
+    fn youngest_running(&self) -> Option<Invocation> {
+        let entries = std::fs::read_dir(&self.directory).ok()?.flatten();
+        let all = entries.filter_map(|entry| Invocation::read(entry.path()).ok().flatten());
+        let tests = all.filter(|own| own.status.is_none() && own.bound.is_subset(&own.connected));
+        let running = tests.filter(|own| tied::is_running(self.supervisor, own.command.process));
+        running.max_by_key(|own| own.command.started)
+    }
+}

@@ -1,0 +1,122 @@
+//! Configures a Make project, and finds the target that builds and runs its tests.
+
+use super::Built;
+use super::steps::Steps;
+use crate::cli::refusal::Refusal;
+use std::ffi::OsString;
+use std::path::Path;
+
+/// The names of a makefile.
+pub(super) const FILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
+
+/// Configures the copy, and returns the test command.
+pub(super) fn prepare(steps: &Steps<'_>) -> Result<Built, Refusal> {
+    let (target, _) = configure(steps)?;
+    Ok(Built::Command {
+        launcher: steps.private.launcher(),
+        words: [
+            &["make", "-k", target].map(OsString::from)[..],
+            &steps.project.arguments,
+        ]
+        .concat(),
+        directory: steps.directory.clone(),
+    })
+}
+
+/// Builds a program again. Unless the makefile shows a shorter way, that takes the test target, which runs the tests too.
+pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<(), Refusal> {
+    let (target, database) = configure(steps)?;
+    let mut make = steps.command("make")?;
+    make.arg("-k").args(&steps.project.arguments);
+    match rule(&database, target) {
+        // Automake then builds the tests, and runs none.
+        _ if database.contains("\ncheck-am:") => make.args([target, "TESTS="]),
+        // A target's own variables would change how its prerequisites are built.
+        Some((needs, _)) if !has_variables(&database, target) && is_among(program, needs, &steps.directory) => {
+            make.args(needs.split_whitespace().filter(|name| *name != "|"))
+        }
+        _ => make.arg(target),
+    };
+    let result = steps.run(&mut make);
+    // Another test may fail, or fail to build. The old program was removed with the change.
+    if program.exists() { Ok(()) } else { result }
+}
+
+/// Returns the test target, and the output of `make -p`.
+fn configure(steps: &Steps<'_>) -> Result<(&'static str, String), Refusal> {
+    let directory = &steps.directory;
+    if !FILES.iter().any(|name| directory.join(name).is_file()) {
+        if !directory.join("configure").exists() {
+            steps.configure(steps.command("autoreconf")?.arg("--install"))?;
+        }
+        steps.configure(&mut steps.command(directory.join("configure"))?)?;
+    }
+    // The status says only that this target does not exist. No recipe runs.
+    let mut make = steps.command("make")?;
+    let database = steps.output(
+        make.args(["-pRrq", ":"])
+            .args(&steps.project.arguments)
+            .env("LC_ALL", "C"),
+    )?;
+    let target = test_target(&database).ok_or_else(|| {
+        Refusal::Usage(
+            "the makefile has no target `test`, `check` or `tests`. Name the command that builds and runs the tests: \
+             deadheat test --command 'make && ./run-tests'"
+                .into(),
+        )
+    })?;
+    Ok((target, database))
+}
+
+/// The prerequisites of a target, and whether it is phony.
+fn rule<'d>(database: &'d str, target: &str) -> Option<(&'d str, bool)> {
+    let mut entries = database
+        .split("\n\n")
+        .filter(|entry| !entry.contains("# Not a target:"));
+    entries.find_map(|entry| {
+        let needs = entry
+            .lines()
+            .find_map(|line| line.strip_prefix(target)?.strip_prefix(':'))?;
+        Some((needs, entry.contains("Phony target")))
+    })
+}
+
+fn has_variables(database: &str, target: &str) -> bool {
+    let mut lines = database
+        .lines()
+        .filter_map(|line| line.strip_prefix(target)?.strip_prefix(':'));
+    lines.any(|line| line.contains('='))
+}
+
+fn is_among(program: &Path, prerequisites: &str, directory: &Path) -> bool {
+    prerequisites
+        .split_whitespace()
+        .any(|name| directory.join(name) == program)
+}
+
+/// The target that runs the tests.
+fn test_target(database: &str) -> Option<&'static str> {
+    match (rule(database, "test"), rule(database, "check")) {
+        // `check` may be a linter, and `test` may be only the name of the program.
+        (Some((_, true)), Some((needs, _))) if !needs.split(' ').any(|name| name == "test") => Some("test"),
+        (_, Some(_)) => Some("check"),
+        (Some(_), None) => Some("test"),
+        (None, None) => rule(database, "tests").map(|_| "tests"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_target_that_runs_the_tests_is_chosen() {
+        let phony = "\n#  Phony target (prerequisite of .PHONY).";
+        for (database, target) in [
+            (format!("check: test{phony}\n\ntest: test.o"), Some("check")),
+            (format!("check: all test{phony}\n\ntest: runner{phony}"), Some("check")),
+            (format!("check:{phony}\n\ntest: runner{phony}"), Some("test")),
+            ("# Not a target:\ntest:\n\ntest.o: test.c".into(), None),
+        ] {
+            assert_eq!(super::test_target(&database), target, "{database}");
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! The documentation tests of a cargo workspace. rustdoc compiles them by itself, so they cannot be hunted. They still run
+//! once natively, since `cargo test` fails if they do.
+
+use crate::driver::rust::cargo::{Cargo, before_dashes};
+use regex_lite::Regex;
+use std::error::Error;
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::Stdio;
+
+/// The name of the test that stands for them if they fail.
+pub(super) const NAME: &str = "documentation tests";
+/// A code block in a documentation comment, or documentation from another file.
+const EXAMPLE: &str = r"(?m)^\s*(//[/!]|\*)?\s*(```|~~~)|^\s*//[/!] {5}|doc\s*=\s*(include_str|concat)!";
+
+/// Runs them, and returns how cargo ended and what it printed. None if no library has an example, which saves the build.
+pub(super) fn run(cargo: &Cargo, arguments: &[OsString]) -> Result<Option<std::process::Output>, Box<dyn Error>> {
+    let example = Regex::new(EXAMPLE)?;
+    let mut libraries = cargo.targets().into_iter().filter(|target| target.doctest);
+    if !libraries.any(|library| {
+        library
+            .src_path
+            .parent()
+            .is_some_and(|directory| has_example(directory, &example))
+    }) {
+        return Ok(None);
+    }
+    let mut command = cargo.native_command();
+    command.args(["test", "--doc"]).args(before_dashes(arguments));
+    anstream::eprintln!("deadheat: running the documentation tests once, without instrumentation");
+    Ok(Some(command.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?))
+}
+
+fn has_example(directory: &Path, example: &Regex) -> bool {
+    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| match entry.path() {
+        path if entry.file_type().is_ok_and(|kind| kind.is_dir()) => {
+            !path.ends_with("target") && has_example(&path, example)
+        }
+        path if path.extension().is_some_and(|extension| extension == "rs") => {
+            std::fs::read_to_string(path).is_ok_and(|text| example.is_match(&text))
+        }
+        _ => false,
+    })
+}

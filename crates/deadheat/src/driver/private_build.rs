@@ -1,0 +1,165 @@
+//! Keeps the writes of any build away from the user's files.
+//!
+//! The build works in a copy of the project, which lies in the user's cache at the project's own path below a new root
+//! (`listing`, `copy`). The copy is outside the project, because a build or an editor that searches the tree would find every
+//! source twice. While the build runs, the originals are read-only, so a write by an absolute path fails (`step`).
+
+mod copy;
+mod listing;
+pub mod step;
+
+pub use copy::Change;
+
+use super::{cache, installation};
+use deadheat_campaign::confirm::user_cache::{BUILD_ROOT as ROOT, BUILDS};
+use deadheat_campaign::program::hash::Fnv;
+use listing::Listing;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The directory in a project that has the settings of its build, and a link to that build.
+pub const PROJECT_BUILD: &str = ".deadheat-build";
+/// The link in the directory of a build to deadheat's directory in the project. The build is removed once that is gone.
+const OWNER: &str = "owner";
+
+/// What a kind of build needs.
+#[derive(Clone, Debug, Default)]
+pub struct Needs {
+    /// The build knows the dependencies of its outputs. Any other gets no old binaries, and a new copy after each change.
+    pub is_incremental: bool,
+    /// Compilers that the build names by their paths are replaced by deadheat's.
+    pub replaces_compilers: bool,
+    /// A definition of `NDEBUG` on a compiler's command line is undone.
+    pub keeps_assertions: bool,
+    /// A directory of the user's own build, which is not copied.
+    pub ordinary_build: Option<PathBuf>,
+}
+
+/// The private build of one project.
+#[derive(Clone, Debug)]
+pub struct PrivateBuild {
+    /// Its directory in the cache.
+    directory: PathBuf,
+    project: PathBuf,
+    /// deadheat's directory in the project, which stays writable.
+    own: PathBuf,
+}
+
+/// The user's file of which this is the copy, if it is part of a private build.
+pub fn original(copy: &Path) -> Option<PathBuf> {
+    let is_root =
+        |path: &&Path| path.ends_with(ROOT) && path.ancestors().nth(2).is_some_and(|all| all.ends_with(BUILDS));
+    Some(Path::new("/").join(copy.strip_prefix(copy.ancestors().find(is_root)?).ok()?))
+}
+
+fn below(root: &Path, original: &Path) -> PathBuf {
+    root.join(original.strip_prefix("/").unwrap_or(original))
+}
+
+impl PrivateBuild {
+    /// The build of a project, which belongs to deadheat's directory `own`. Other processes wait while the file is open.
+    pub fn claim(project: &Path, own: &Path) -> io::Result<(PrivateBuild, File)> {
+        let builds = cache::directory()?.join(BUILDS);
+        let unusable = |error| io::Error::other(format!("{}: {error}; set DEADHEAT_CACHE", builds.display()));
+        fs::create_dir_all(&builds).map_err(unusable)?;
+        fs::create_dir_all(own)?;
+        let (builds, project, own) = (builds.canonicalize()?, project.canonicalize()?, own.canonicalize()?);
+        if project.parent().is_none() {
+            return Err(io::Error::other(
+                "the root directory cannot be copied; move the project into a directory",
+            ));
+        }
+        let directory = builds.join(Fnv::default().text(&format!("{project:?} {own:?}")).hex());
+        // The copy has the project's secrets, if that has any.
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+        let lock = File::create(directory.join("lock"))?;
+        lock.lock()?;
+        if !directory.join(OWNER).is_symlink() {
+            symlink(&own, directory.join(OWNER))?;
+        }
+        remove_orphans(&builds);
+        Ok((
+            PrivateBuild {
+                directory,
+                project,
+                own,
+            },
+            lock,
+        ))
+    }
+
+    /// The directory that stands for the root of the file system.
+    pub fn root(&self) -> PathBuf {
+        self.directory.join(ROOT)
+    }
+
+    /// Where the copy of a canonical path is.
+    pub fn copy_of(&self, original: &Path) -> PathBuf {
+        below(&self.root(), original)
+    }
+
+    /// A place for other things that the build makes, which outlasts a new copy.
+    pub fn beside(&self, name: &str) -> PathBuf {
+        self.directory.join(name)
+    }
+
+    /// Has the next update make a new copy.
+    pub fn invalidate(&self) -> io::Result<()> {
+        copy::invalidate(&self.directory)
+    }
+
+    /// Brings the copy up to date.
+    pub fn update(&self, needs: &Needs) -> io::Result<Change> {
+        let mut writable = step::tool_directories(&self.project);
+        writable.extend([self.directory.clone(), self.own.clone()]);
+        let omitted = Vec::from_iter(needs.ordinary_build.iter().chain([&self.directory, &self.own]).cloned());
+        let listing = Listing::of(&self.project, needs.is_incremental, &omitted, &writable)?;
+        let settings = step::Settings {
+            read_only: listing.protected(&self.project),
+            writable,
+            replaces_compilers: needs.replaces_compilers,
+            keeps_assertions: needs.keeps_assertions,
+        };
+        settings.save(&self.directory)?;
+        copy::update(&self.directory, &self.root(), &listing, needs.is_incremental)
+    }
+
+    /// Takes the build's changes to copied files as its own, so that the next update keeps them.
+    pub fn settle(&self) -> io::Result<()> {
+        copy::settle(&self.directory, &self.root())
+    }
+
+    /// The words before a command that make it a step of this build.
+    pub fn launcher(&self) -> Vec<OsString> {
+        let tool = installation::bin().join("deadheat");
+        vec![tool.into(), step::COMMAND.into(), self.directory.clone().into()]
+    }
+
+    /// A step of this build.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let launcher = self.launcher();
+        let mut command = Command::new(&launcher[0]);
+        command.args(&launcher[1..]).arg(program);
+        command
+    }
+}
+
+/// Removes the builds whose directories in their projects have been deleted. One that cannot be removed only takes up space.
+fn remove_orphans(builds: &Path) {
+    for build in fs::read_dir(builds)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+    {
+        let is_orphan = build.join(OWNER).is_symlink() && matches!(build.join(OWNER).try_exists(), Ok(false));
+        let lock = is_orphan.then(|| File::open(build.join("lock")).ok()).flatten();
+        if let Some(_lock) = lock.filter(|lock| lock.try_lock().is_ok()) {
+            let _ = fs::remove_dir_all(build);
+        }
+    }
+}
