@@ -46,11 +46,21 @@ pub struct Baseline {
 /// Number of ordinary runs under `fifo` where something is to be proven: they tell what differs by itself.
 pub const FIFO_RUNS: usize = 3;
 
+/// The ending of a program whose baseline run has ended after this much virtual time.
+fn ending_like(run: &Run, virtual_ns: u64) -> Ending {
+    Ending::Measured {
+        virtual_ns,
+        patience: 1,
+        steps: run.records.counts().steps,
+    }
+}
+
 impl Baseline {
     /// The baseline of a program whose first run did not fail, until more is known.
     pub fn assumed(executor: Executor<'_>, first: &Run) -> Baseline {
         let started = first.records.started.as_ref();
         let own_end = first.records.ended.as_ref().filter(|_| !first.records.ended_early);
+        let ending = own_end.map_or(Ending::after(0), |ended| ending_like(first, ended.virtual_ns));
         Baseline {
             fifo: vec![Outcome::Exit(0)],
             native: Outcome::Exit(0),
@@ -63,7 +73,7 @@ impl Baseline {
             dying_children: 0,
             poison: true,
             run: first.clone(),
-            fifo_plan: plans::baseline().with_ending(Ending::after(own_end.map_or(0, |ended| ended.virtual_ns))),
+            fifo_plan: plans::baseline().with_ending(ending),
         }
     }
 
@@ -181,7 +191,7 @@ impl Baseline {
         let own_end = own_end.filter(|_| !matches!(Outcome::of(&self.run), Outcome::Deadlock | Outcome::Hang));
         match own_end {
             _ if self.is_bounded() => self.fifo_plan.extension.ending,
-            Some(ended) => Ending::after(ended.virtual_ns),
+            Some(ended) => ending_like(&self.run, ended.virtual_ns),
             None if self.native.inconclusive() => Ending::Unknown,
             None => Ending::after(self.native_elapsed.as_nanos() as u64),
         }

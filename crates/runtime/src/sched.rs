@@ -1,5 +1,6 @@
 //! The scheduler: threads, waits, switches and runs that are stuck.
 
+pub mod advance;
 pub mod cancel;
 pub mod policy;
 pub mod readiness;

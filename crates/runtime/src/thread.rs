@@ -129,6 +129,8 @@ pub struct Thread {
     pub spent: Cell<i64>,
     /// It gives way in a loop that polls and computes ([`crate::detect::spin`]).
     pub computes: Cell<bool>,
+    /// Its atomic operations have advanced since the scheduler last looked ([`crate::sched::advance`]).
+    pub has_advanced: Cell<bool>,
     /// How long it has polled in prebuilt libraries since it last gave way there.
     pub polls: Cell<u32>,
     /// Its latest call of such a library.
@@ -232,6 +234,7 @@ impl Thread {
             since: Cell::new(0),
             spent: Cell::new(0),
             computes: Cell::new(false),
+            has_advanced: Cell::new(false),
             polls: Cell::new(0),
             library_call: Cell::default(),
             library_locks: Held::new(Vec::new()),

@@ -164,6 +164,41 @@ fn a_loop_over_few_addresses_spins_and_a_walk_does_not() {
     assert_eq!(first_spin(5), None);
 }
 
+/// Whether the last of these operations, each with its address and the value that it finds, is an advance.
+fn advances(operations: &[(SiteKind, u64, u64)]) -> bool {
+    let mut detector = SpinDetector::default();
+    for (kind, address, value) in operations {
+        detector.operation(*kind, *address, *value);
+    }
+    detector.advanced
+}
+
+#[test]
+fn a_thread_advances_when_what_it_polls_has_changed() {
+    use SiteKind::{AtomicCompareExchange, AtomicLoad, AtomicUpdate};
+    assert!(advances(&[(AtomicLoad, 8, 0), (AtomicLoad, 8, 1)]));
+    assert!(advances(&[(AtomicCompareExchange, 8, 0), (AtomicCompareExchange, 8, 1)]));
+    assert!(advances(&[1, 1, 0].map(|value| (AtomicUpdate, 8, value))));
+    assert!(!advances(&[(AtomicLoad, 8, 0), (AtomicLoad, 8, 0)]));
+}
+
+#[test]
+fn a_counter_in_a_polling_loop_is_no_advance() {
+    use SiteKind::{AtomicLoad, AtomicUpdate};
+    assert!(!advances(&[1, 2, 3].map(|value| (AtomicUpdate, 8, value))));
+    assert!(!advances(&[(AtomicLoad, 8, 0), (AtomicUpdate, 8, 0), (AtomicLoad, 8, 1)]));
+}
+
+#[test]
+fn an_update_amid_a_wide_scan_is_an_advance_in_a_batch_too() {
+    let scan = Vec::from_iter((1..=8).map(|slot| (SiteKind::AtomicLoad, 8 * slot, 0)));
+    let up_to_update = [&scan[..], &[(SiteKind::AtomicUpdate, 8, 0)]].concat();
+    assert!(advances(&up_to_update));
+    let in_batch = |operations: &[_]| SpinDetector::default().passed(operations, |operation| *operation);
+    assert!(in_batch(&[&up_to_update[..], &scan].concat()));
+    assert!(!in_batch(&scan));
+}
+
 #[test]
 fn a_thread_that_has_often_waited_by_spinning_yields_sooner() {
     let mut detector = SpinDetector::default();

@@ -134,9 +134,28 @@ pub enum Ending {
         /// Scheduling points after the first thread was created.
         steps: u64,
     },
+    /// As [`Ending::Expected`], and a baseline run has ended under control.
+    Measured {
+        /// The virtual time of that run.
+        virtual_ns: u64,
+        /// A run may repeat itself this many times longer than usual.
+        patience: u64,
+        /// The scheduling points of all processes of that run.
+        steps: u64,
+    },
 }
 
 impl Ending {
+    /// The virtual time of a baseline run and the patience, if the program ends by itself.
+    pub fn expected(self) -> Option<(u64, u64)> {
+        match self {
+            Ending::Expected { virtual_ns, patience } | Ending::Measured { virtual_ns, patience, .. } => {
+                Some((virtual_ns, patience))
+            }
+            Ending::Unknown | Ending::Bounded { .. } => None,
+        }
+    }
+
     /// The program ends after this much virtual time.
     pub fn after(virtual_ns: u64) -> Ending {
         Ending::Expected {

@@ -46,4 +46,4 @@ pub mod worker;
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the
 /// compiled code of a program holds has [`object::VERSION`]. Raise it once per release in which plans, records or the runtime's
 /// schedules change; [`released`] says which changes are allowed.
-pub const VERSION: u32 = 26;
+pub const VERSION: u32 = 27;

@@ -18,7 +18,9 @@ pub const PATIENCE: u64 = 8;
 /// The plan with the larger bound.
 pub fn patient(mut plan: Plan) -> Plan {
     match &mut plan.extension.ending {
-        Ending::Expected { patience, .. } => *patience = patience.saturating_mul(PATIENCE),
+        Ending::Expected { patience, .. } | Ending::Measured { patience, .. } => {
+            *patience = patience.saturating_mul(PATIENCE)
+        }
         Ending::Bounded { steps } => *steps = steps.saturating_mul(PATIENCE),
         Ending::Unknown => {}
     }

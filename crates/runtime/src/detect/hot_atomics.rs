@@ -85,6 +85,7 @@ pub fn passes(t: &Thread, address: u64, desc: u64, frame: Frame) -> bool {
         return false;
     }
     state.spin.operation(kind, address, found);
+    t.has_advanced.update(|old| old | state.spin.advanced);
     state.last = address;
     if updates(kind) {
         state.updated(address);

@@ -78,7 +78,9 @@ pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteK
     if let Some(last) = operations.last() {
         let mut state = state(thread);
         state.last = read(last).1;
-        state.spin.passed(operations, read);
+        if state.spin.passed(operations, read) {
+            advances(thread);
+        }
     }
 }
 
@@ -148,5 +150,17 @@ pub fn value(address: u64, len: u64) -> u64 {
 /// Notes an atomic operation that finds this value. Returns the loop if the thread spins.
 #[inline(always)]
 pub fn operation(thread: ThreadId, kind: SiteKind, address: u64, found: u64) -> Option<Spin> {
-    state(thread).spin.operation(kind, address, found)
+    let mut state = state(thread);
+    let spin = state.spin.operation(kind, address, found);
+    if state.spin.advanced {
+        advances(thread);
+    }
+    spin
+}
+
+#[inline]
+fn advances(thread: ThreadId) {
+    if let Some(t) = crate::thread::table::thread(thread) {
+        t.has_advanced.set(true);
+    }
 }

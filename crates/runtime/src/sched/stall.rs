@@ -1,7 +1,7 @@
 //! Partial deadlocks: some threads wait without a deadline, while the others only repeat themselves. If none waits so, it is a livelock.
 //!
 //! A thread that ticks or polls keeps such a run alive. It is called a hang once virtual time is far beyond that of the
-//! baseline runs, and for a long time no thread has waited or yielded at a new call stack.
+//! baseline runs, and for a long time no thread has advanced, or waited or yielded at a new call stack.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
@@ -32,7 +32,7 @@ struct Stall {
     baseline_ns: u64,
     patience: u64,
     stacks: HashSet<u32, FixedState>,
-    /// When a stack was last new.
+    /// When a stack was last new, or a thread has advanced.
     since: u64,
     /// The waits since then, of all threads and of each.
     waits: u64,
@@ -53,6 +53,12 @@ static STALL: Held<Stall> = Held::new(Stall {
 });
 
 impl Stall {
+    fn restart(&mut self) {
+        (self.since, self.waits) = (clock::now(), 0);
+        self.waits_of.clear();
+        self.spinning.clear();
+    }
+
     /// Whether there are several threads, and all of them spin.
     #[inline(never)]
     fn is_spinning(&self) -> bool {
@@ -68,7 +74,7 @@ pub fn shortest_sleep() -> u64 {
 
 /// Switches this on if the program is known to end.
 pub fn start(ending: Ending) {
-    if let Ending::Expected { virtual_ns, patience } = ending {
+    if let Some((virtual_ns, patience)) = ending.expected() {
         let stall = &mut *STALL.borrow_mut();
         (stall.from, stall.baseline_ns, stall.patience) = (virtual_ns.saturating_add(SECOND), virtual_ns, patience);
     }
@@ -84,12 +90,18 @@ pub fn note(t: &Thread) {
         return;
     }
     if stall.stacks.insert(stacks::last_of(t, false)) {
-        (stall.since, stall.waits) = (clock::now(), 0);
-        stall.waits_of.clear();
-        stall.spinning.clear();
+        stall.restart();
     } else {
         stall.waits += 1;
         *stall.waits_of.entry(t.id).or_default() += 1;
+    }
+}
+
+/// A thread has [advanced](super::advance), so the threads have not only repeated themselves.
+pub fn restart() {
+    let stall = &mut *STALL.borrow_mut();
+    if stall.since != NEVER {
+        stall.restart();
     }
 }
 

@@ -25,7 +25,7 @@ use crate::os::{clock, descriptors, signals, unmodelled};
 use crate::sched::running::me;
 use crate::sched::state::{POLL_EVERY, Scheduler, next_stamp, progress, scheduler};
 use crate::sched::trail::{Event, Trail};
-use crate::sched::{stuck, switching};
+use crate::sched::{advance, stuck, switching};
 use crate::thread::table::{self, first_waiting};
 use crate::thread::wait::{Outcome, Wait, granule};
 use crate::thread::{NEVER, Thread};
@@ -68,6 +68,7 @@ pub fn bound(hang_yields: u64, ending: Ending) {
     scheduler().ending.set(ending);
     scheduler().hang.set(hang_yields.saturating_mul(YIELDS));
     crate::sched::stall::start(ending);
+    advance::start();
 }
 
 /// The schedule begins here, with the only thread: nothing that it has done so far is counted or hashed.
@@ -241,6 +242,7 @@ fn yield_as(t: &Thread, cause: Cause) {
     {
         t.kept_waiting.set(t.kept_waiting.get().saturating_add(1));
     }
+    advance::note(t);
     s.idles(Some(t), cause);
     t.next.set(Operation::Yield);
     if cause == Cause::Yield {
@@ -274,6 +276,7 @@ pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Outcome {
     if s.ring.get().is_none() && stuck::in_cycle(t) {
         s.ring.set(Some((t.id, s.step.get())));
     }
+    advance::note(t);
     if !matches!(wait, Wait::Spin(..)) {
         crate::sched::stall::note(t);
     }
@@ -475,6 +478,10 @@ impl Scheduler {
             return;
         }
         if own >= self.hang.get() {
+            // A thread that the policy holds back may have left its loop since it last idled.
+            if table::threads().any(advance::note) {
+                return;
+            }
             let now = clock::now();
             let ready = table::threads().filter_map(|t| {
                 self.count_anew(t);

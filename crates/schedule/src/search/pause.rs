@@ -41,6 +41,8 @@ struct Pause {
     target: Option<u64>,
     /// The scheduling point at which the pause began.
     since: u64,
+    /// The latest scheduling point at which it was decided whether the pause goes on.
+    until: u64,
     yields: u64,
     sleeps: u32,
     first_deadline: Option<u64>,
@@ -127,6 +129,7 @@ impl Pauses {
             reader: edge.map(|edge| edge.reader),
             target: edge.map(|edge| edge.target),
             since: step,
+            until: step,
             yields: 0,
             sleeps: 0,
             first_deadline: None,
@@ -135,8 +138,21 @@ impl Pauses {
         });
     }
 
+    /// Ends the pause without a decision. It is charged like any other, or each pause could last as long again.
     pub fn cancel(&mut self) {
-        (self.current, self.held) = (None, None);
+        self.held = None;
+        if let Some(pause) = self.current.take() {
+            self.charge(&pause);
+        }
+    }
+
+    /// Takes what a pause has waited for from the run's allowance.
+    fn charge(&mut self, pause: &Pause) {
+        let waited = pause.until.saturating_sub(pause.since);
+        self.points_left = self.points_left.saturating_sub(waited.saturating_sub(FREE_POINTS));
+        self.yields_left = self
+            .yields_left
+            .saturating_sub(pause.yields.saturating_sub(FREE_YIELDS));
     }
 
     pub fn held(&self) -> Option<ThreadId> {
@@ -188,15 +204,10 @@ impl Pauses {
         let Some(mut pause) = self.current.take() else {
             return Wait::Others;
         };
+        pause.until = q.step;
         let wait = self.decide(&mut pause, q, at_operation);
         match wait {
-            Wait::Over(_) => {
-                let waited = q.step.saturating_sub(pause.since);
-                self.points_left = self.points_left.saturating_sub(waited.saturating_sub(FREE_POINTS));
-                self.yields_left = self
-                    .yields_left
-                    .saturating_sub(pause.yields.saturating_sub(FREE_YIELDS));
-            }
+            Wait::Over(_) => self.charge(&pause),
             _ => self.current = Some(pause),
         }
         wait

@@ -30,7 +30,7 @@ impl Scheduler {
             wait => wait.external(),
         };
         let may_serve = reach > Reach::Run || signals::may_come() || table::threads().any(awaits_signal);
-        let is_deadlock = !may_serve || matches!(self.ending.get(), Ending::Expected { .. });
+        let is_deadlock = !may_serve || self.ending.get().expected().is_some();
         let is_served = matches!(self.ending.get(), Ending::Bounded { .. }) && table::all().count() > 1;
         if !is_deadlock && !is_served {
             return;
@@ -53,7 +53,7 @@ impl Scheduler {
     /// Whether the earliest deadline stands for none: only timeouts are left that are far longer than the whole program should take.
     pub(super) fn only_watchdogs_wait(&self, deadline: u64) -> bool {
         (stall::DISTANT..NEVER).contains(&deadline.saturating_sub(clock::now()))
-            && matches!(self.ending.get(), Ending::Expected { virtual_ns, .. } if virtual_ns < stall::DISTANT)
+            && matches!(self.ending.get().expected(), Some((virtual_ns, _)) if virtual_ns < stall::DISTANT)
             && timers::signal_deadline().min(timers::descriptor_deadline()) == NEVER
             && table::threads().all(|t| t.wait.get() != Wait::Sleep)
             && table::threads().any(|t| t.deadline.get() == NEVER)
