@@ -17,3 +17,4 @@ mod statement_table;
 pub mod stdin;
 pub mod symbolisers;
 pub mod user_lines;
+pub mod withheld;

@@ -10,6 +10,7 @@ pub mod token;
 
 mod explorations;
 mod import;
+mod inputs;
 mod libraries;
 mod lock;
 mod measurements;
@@ -242,9 +243,15 @@ impl Store {
                 }
             }
         };
+        let has_old_inputs = tables::version(&connection).is_ok_and(|found| found < migrations::FIRST_WITHHOLDING)
+            && connection.query_row("SELECT 1 FROM inputs LIMIT 1", [], |_| Ok(())).is_ok();
         match migrations::migrate(&connection, steps, Some(directory)) {
             Err(error) if cannot_write(&error) => return unwritable(std::io::Error::other(error)),
             migrated => migrated.map_err(|error| StoreError::Migration(directory.into(), error))?,
+        }
+        if has_old_inputs {
+            // The unused parts of the file may hold the environments of inputs that were replaced.
+            let _ = connection.execute_batch("VACUUM");
         }
         Ok(Store {
             connection,
@@ -362,15 +369,6 @@ impl Store {
     pub fn last_label(&self) -> Result<i64, StoreError> {
         let sql = "SELECT COALESCE(MAX(number), 0) FROM labels";
         Ok(self.connection.query_row(sql, [], |row| row.get(0))?)
-    }
-
-    /// Keeps an input.
-    pub fn save_input(&self, input: &Input) -> Result<(), StoreError> {
-        let body = postcard::to_allocvec(input).unwrap_or_default();
-        let sql = "INSERT OR REPLACE INTO inputs (program, input, body, used) VALUES (?1, ?2, ?3, unixepoch('subsec'))";
-        self.connection
-            .execute(sql, params![key(input.program), key(input.hash()), body])?;
-        Ok(())
     }
 
     /// The input with these hashes.
@@ -633,7 +631,7 @@ fn key(hash: u64) -> i64 {
     hash as i64
 }
 
-/// Inputs hold the environment: for the user's eyes only.
+/// Inputs hold arguments, standard input and some environment variables: for the user's eyes only.
 fn private(directory: &Path) {
     use std::os::unix::fs::PermissionsExt;
     let _ = std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o700));
@@ -691,8 +689,14 @@ fn open_file(path: &Path, steps: &[Migration]) -> rusqlite::Result<Opened> {
         let corrupt = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT);
         return Err(rusqlite::Error::SqliteFailure(corrupt, Some(sound)));
     }
+    overwrite_deleted(&connection)?;
     tables::create(&connection)?;
     Ok(Opened::Sound(connection))
+}
+
+/// Makes sure that the values in an input that is replaced do not stay in the file.
+fn overwrite_deleted(connection: &Connection) -> rusqlite::Result<()> {
+    connection.pragma_update(None, "secure_delete", true)
 }
 
 /// Whether the error lies in what the file holds.

@@ -18,6 +18,7 @@ mod serving;
 mod shared_files;
 mod traced;
 pub mod usage;
+pub mod variables;
 mod watching;
 pub mod workers;
 
@@ -141,6 +142,8 @@ pub struct Stage {
     pub(crate) hangs: Mutex<Hangs>,
     /// The code, files and variables that the runs used.
     usage: Mutex<usage::Usage>,
+    /// The variables that they asked for by name. Unlike the usage, it is kept up when something escapes control.
+    variables: Mutex<variables::VariableNames>,
     specifications: serial::Specifications,
 }
 
@@ -222,6 +225,7 @@ impl Stage {
             misuses: Mutex::default(),
             hangs: Mutex::default(),
             usage: Mutex::default(),
+            variables: Mutex::default(),
             specifications: Default::default(),
         })
     }
@@ -387,6 +391,7 @@ impl Stage {
             self.first_stopped.get_or_init(|| run.records.clone());
         }
         self.note_usage(&run);
+        self.note_variables(&run.records);
         let limit = given.extension.third.max_cost;
         if limit > 0 && run.records.ended_early && run.records.cost(given.mode.detects()) >= limit {
             return Err(RunError::Cut(run.into()));

@@ -30,6 +30,8 @@ size_t dh_python_selected_test(char *buffer, size_t capacity);
 bool dh_python_is_threaded(void);
 // A loop of Python code has run for long, so other threads may run.
 void dh_python_loop(void);
+// Python code asks for an environment variable by this name.
+void dh_python_variable(const char *name, size_t length);
 
 // Scheduling points before a lock is taken, and after it was released.
 void dh_python_before_lock(void *lock);

@@ -29,6 +29,8 @@ extern bool is_collecting;
 // Whether an interposed function has a meaning in this call. Some builds of libpython call their own functions that way.
 #define IS_MODELLED (is_controlled && (uintptr_t)__builtin_return_address(0) - interpreter.code[0] >= interpreter.code[1])
 
+// environment.c
+int follow_environment(void);
 // frames.c
 uint32_t python_frames(uintptr_t low, uintptr_t high, struct dh_frame *frames, uint32_t capacity);
 // locks.c

@@ -77,7 +77,7 @@ int main(int count, char **words) {
     require(Py_InitializeFromConfig(&config));
     PyConfig_Clear(&config);
     find_gil();
-    if (wrap_methods() < 0 || follow_objects() < 0 || preempt_loops() < 0) {
+    if (follow_environment() < 0 || wrap_methods() < 0 || follow_objects() < 0 || preempt_loops() < 0) {
         fputs("deadheat: this Python interpreter cannot be modelled:\n", stderr);
         PyErr_Print();
         _exit(70);

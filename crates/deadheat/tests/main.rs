@@ -47,3 +47,4 @@ mod timing;
 mod tutorial;
 mod unseen_code;
 mod verdict;
+mod withheld_variables;

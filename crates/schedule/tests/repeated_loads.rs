@@ -177,7 +177,10 @@ fn advances(operations: &[(SiteKind, u64, u64)]) -> bool {
 fn a_thread_advances_when_what_it_polls_has_changed() {
     use SiteKind::{AtomicCompareExchange, AtomicLoad, AtomicUpdate};
     assert!(advances(&[(AtomicLoad, 8, 0), (AtomicLoad, 8, 1)]));
-    assert!(advances(&[(AtomicCompareExchange, 8, 0), (AtomicCompareExchange, 8, 1)]));
+    assert!(advances(&[
+        (AtomicCompareExchange, 8, 0),
+        (AtomicCompareExchange, 8, 1)
+    ]));
     assert!(advances(&[1, 1, 0].map(|value| (AtomicUpdate, 8, value))));
     assert!(!advances(&[(AtomicLoad, 8, 0), (AtomicLoad, 8, 0)]));
 }
@@ -186,7 +189,11 @@ fn a_thread_advances_when_what_it_polls_has_changed() {
 fn a_counter_in_a_polling_loop_is_no_advance() {
     use SiteKind::{AtomicLoad, AtomicUpdate};
     assert!(!advances(&[1, 2, 3].map(|value| (AtomicUpdate, 8, value))));
-    assert!(!advances(&[(AtomicLoad, 8, 0), (AtomicUpdate, 8, 0), (AtomicLoad, 8, 1)]));
+    assert!(!advances(&[
+        (AtomicLoad, 8, 0),
+        (AtomicUpdate, 8, 0),
+        (AtomicLoad, 8, 1)
+    ]));
 }
 
 #[test]

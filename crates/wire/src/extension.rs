@@ -149,9 +149,10 @@ impl Ending {
     /// The virtual time of a baseline run and the patience, if the program ends by itself.
     pub fn expected(self) -> Option<(u64, u64)> {
         match self {
-            Ending::Expected { virtual_ns, patience } | Ending::Measured { virtual_ns, patience, .. } => {
-                Some((virtual_ns, patience))
-            }
+            Ending::Expected { virtual_ns, patience }
+            | Ending::Measured {
+                virtual_ns, patience, ..
+            } => Some((virtual_ns, patience)),
             Ending::Unknown | Ending::Bounded { .. } => None,
         }
     }

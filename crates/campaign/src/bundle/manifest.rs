@@ -30,6 +30,9 @@ pub struct Manifest {
     pub directory: InnerPath,
     /// The environment variables that the run depends on.
     pub environment: Vec<(Word, Word)>,
+    /// Further variables that it depends on, whose values are withheld: the name and the length of each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<(Word, u16)>,
     /// The shell command that prepares the run.
     pub setup: Option<String>,
     /// The client of a server.

@@ -1,7 +1,7 @@
 //! Makes a bundle: finds out what the recorded run depends on, and writes only that.
 //!
 //! A first replay names the loaded libraries. Environment variables, and files that no argument names, are then kept only
-//! if the run changes without them. A last replay, from the written file, checks the result.
+//! if the run changes without them. A value that the store withholds stays out of the bundle too. A last replay, from the written file, checks the result.
 
 use super::archive::{self, Entries, Source};
 use super::environment::{self, StackUse};
@@ -11,8 +11,10 @@ use super::unpacked::{self, MANIFEST, ROOT, SCHEDULE, STDIN, Schedule, Unpacked}
 use super::{BundleError, reduction};
 use crate::atomic_file::Draft;
 use crate::program::input::{Input, hash_file};
+use crate::program::withheld::is_withheld;
 use crate::store::Execution;
 use crate::store::replay::pair_shown;
+use deadheat_confirm::stage::variables::expanded_names;
 use deadheat_confirm::{Program, Ready, Records, Run, Stage, StageOptions};
 use deadheat_report::Finding;
 use deadheat_report::text_file;
@@ -80,7 +82,8 @@ pub fn pack(
     let draft = Draft::of(file).map_err(not_written)?;
 
     let mut packer = Packer {
-        program: input.program(),
+        input,
+        program: input.program_as_recorded(),
         execution,
         finding,
         options: StageOptions {
@@ -90,7 +93,13 @@ pub fn pack(
             ..options
         },
     };
-    let recorded = packer.recorded_run()?;
+    let recorded = match packer.recorded_run() {
+        Err(PackError::NotRepeated) if input.program().environment != packer.program.environment => {
+            packer.program = input.program();
+            packer.recorded_run()?
+        }
+        recorded => recorded?,
+    };
     packer.options.limit = packer
         .options
         .limit
@@ -114,6 +123,7 @@ pub fn pack(
 }
 
 struct Packer<'a> {
+    input: &'a Input,
     program: Program,
     execution: &'a Execution,
     finding: &'a Finding,
@@ -187,6 +197,11 @@ impl Packer<'_> {
     fn describe(&self, recorded: &Run, variables: &[Variable]) -> (Manifest, NamedPaths) {
         let program = &self.program;
         let directory = program.directory.canonicalize().unwrap_or(program.directory.clone());
+        let is_kept = |(name, _): &&Variable| {
+            let mut stored = self.input.environment.iter();
+            !stored.any(|(own, value)| own == name.as_encoded_bytes() && is_withheld(value))
+        };
+        let (variables, withheld): (Vec<_>, Vec<_>) = variables.iter().partition(is_kept);
         let mut paths = NamedPaths::default();
         paths.require(&directory, Source::Directory);
         for (name, contents) in &program.chosen.files {
@@ -223,6 +238,10 @@ impl Packer<'_> {
             environment: variables
                 .iter()
                 .map(|(name, value)| (name.into(), value.into()))
+                .collect(),
+            withheld: withheld
+                .iter()
+                .map(|(name, value)| (name.into(), value.len().try_into().unwrap_or(u16::MAX)))
                 .collect(),
             setup: self.options.setup.clone(),
             client: self.options.client.clone(),
@@ -309,12 +328,6 @@ impl Packer<'_> {
             .collect();
         Ok((!outside.is_empty()).then_some(Caveat::AbsolutePaths(outside)))
     }
-}
-
-/// The names after `$` or `${` in shell text.
-fn expanded_names(text: &str) -> impl Iterator<Item = &str> {
-    let after = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
-    after.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next())
 }
 
 /// The executable files of a run, apart from the program itself.

@@ -6,6 +6,7 @@ use super::named_paths::relocate;
 use super::{BundleError, damaged, dynamic_section, environment};
 use crate::program::input::hash_file;
 use crate::program::stdin;
+use crate::program::withheld;
 use crate::store::Execution;
 use deadheat_confirm::replay::schedule_plan;
 use deadheat_confirm::{Chosen, Client, Isolation, Program, Ready, Run, Stage, StageOptions};
@@ -141,6 +142,13 @@ impl Unpacked {
         let manifest = &self.manifest;
         let variable = |(name, value): &(Word, Word)| (name.0.clone(), self.relocated(&value.0));
         let mut variables: Vec<_> = manifest.environment.iter().map(variable).collect();
+        variables.extend(manifest.withheld.iter().map(|(name, length)| {
+            let value = withheld::current(name.0.as_encoded_bytes());
+            (
+                name.0.clone(),
+                value.unwrap_or_else(|| withheld::filler((*length).into())),
+            )
+        }));
         let mut search_path: Vec<OsString> = Vec::new();
         for library in &manifest.libraries {
             let directory = self.path(library).parent().unwrap_or(Path::new("")).into();

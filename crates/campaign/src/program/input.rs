@@ -2,6 +2,7 @@
 
 use crate::program::hash::Fnv;
 use crate::program::output_files;
+use crate::program::withheld::{self, is_withheld};
 use deadheat_confirm::{Chosen, Client, Harness, PerFile, Program, StageOptions, harness};
 use serde::{Deserialize, Serialize};
 use std::ffi::{OsStr, OsString};
@@ -22,7 +23,7 @@ pub struct Input {
     pub args: Vec<Vec<u8>>,
     /// Working directory.
     pub directory: Vec<u8>,
-    /// Environment.
+    /// Environment. In an input from a store, some values are [withheld].
     pub environment: Vec<(Vec<u8>, Vec<u8>)>,
     /// Standard input.
     pub stdin: Vec<u8>,
@@ -171,14 +172,39 @@ impl Input {
         Input { client, follow, ..self }
     }
 
-    /// The program to run again.
+    /// The program to run again. A withheld variable is as in this process: set to its present value, or not at all.
     pub fn program(&self) -> Program {
+        self.program_with(|name, _| withheld::current(name))
+    }
+
+    /// The program to repeat an execution with. Its environment has the recorded names and lengths, so its addresses are the
+    /// recorded ones. A withheld value is a filler, unless this process has one of that length.
+    pub fn program_as_recorded(&self) -> Program {
+        self.program_with(|name, length| {
+            let current = withheld::current(name).filter(|value| value.len() == length);
+            current.or_else(|| Some(withheld::filler(length)))
+        })
+    }
+
+    /// The names of the withheld variables that this process does not have.
+    pub fn missing_variables(&self) -> Vec<String> {
+        let is_missing = |(name, value): &&(Vec<u8>, Vec<u8>)| is_withheld(value) && withheld::current(name).is_none();
+        let missing = self.environment.iter().filter(is_missing);
+        missing.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect()
+    }
+
+    /// `restored` gives the value of a withheld variable from its name and its length.
+    fn program_with(&self, restored: impl Fn(&[u8], usize) -> Option<OsString>) -> Program {
+        let variable = |(name, value): &(Vec<u8>, Vec<u8>)| match is_withheld(value) {
+            true => Some((text(name), restored(name, value.len())?)),
+            false => Some((text(name), text(value))),
+        };
         Program {
             file: PathBuf::from(text(&self.file)),
             name: text(&self.name),
             args: self.args.iter().map(|a| text(a)).collect(),
             directory: PathBuf::from(text(&self.directory)),
-            environment: self.environment.iter().map(|(k, v)| (text(k), text(v))).collect(),
+            environment: self.environment.iter().filter_map(variable).collect(),
             stdin: self.stdin.clone(),
             chosen: self.chosen.clone(),
         }

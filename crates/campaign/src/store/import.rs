@@ -7,11 +7,7 @@ use rusqlite::types::Value;
 use std::path::Path;
 
 /// How a row of each table is inserted. Of two rows with one key, the one that is there stays unless the other got further.
-const INSERTS: [(&str, &str); 7] = [
-    (
-        "SELECT program, input, body, used FROM inputs ORDER BY program, input",
-        "INSERT INTO inputs VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET used = max(used, ?4)",
-    ),
+const INSERTS: [(&str, &str); 6] = [
     (
         "SELECT fingerprint, program, input, tries, met, hits, settled, allowed FROM candidates",
         "INSERT INTO candidates VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE
@@ -66,6 +62,7 @@ impl Store {
             }
             _ => Ok(()),
         })?;
+        self.import_inputs(other)?;
         for (select, insert) in INSERTS {
             let mut insert = self.connection.prepare(insert)?;
             other.for_each_row(select, |row| Ok(insert.execute(params_from_iter(row)).map(drop)?))?;

@@ -19,7 +19,15 @@ pub(super) type Migration = fn(&Connection, Option<&Path>) -> Result<()>;
 pub(super) const OLDEST: i64 = 7;
 
 /// Step `n` converts version `OLDEST + n` to the next.
-pub(super) const MIGRATIONS: &[Migration] = &[|store, _| libraries::add_table(store), test_results::add_tables];
+pub(super) const MIGRATIONS: &[Migration] = &[
+    |store, _| libraries::add_table(store),
+    test_results::add_tables,
+    // Inputs may have withheld values from now on. The old ones stay whole, since it is not known what their runs asked for.
+    |_, _| Ok(()),
+];
+
+/// The first version that withholds the values of environment variables.
+pub(super) const FIRST_WITHHOLDING: i64 = 10;
 
 /// The current version.
 pub(super) const VERSION: i64 = latest(MIGRATIONS);

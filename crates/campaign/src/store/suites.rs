@@ -11,6 +11,7 @@ impl Store {
             connection.busy_timeout(BUSY_TIMEOUT).is_ok()
                 && connection.is_readonly(rusqlite::MAIN_DB) == Ok(false)
                 && tables::version(connection) == Ok(migrations::VERSION)
+                && super::overwrite_deleted(connection).is_ok()
         };
         let connection = Connection::open_with_flags(directory.join(FILE), OpenFlags::SQLITE_OPEN_READ_WRITE);
         let Some(connection) = connection.ok().filter(is_usable) else {

@@ -187,6 +187,8 @@ pub struct Records {
     pub observations: u32,
     /// How long before its records were read the run last showed something new; see [`LAST_NEWS_AT`].
     pub since_news: Option<Duration>,
+    /// All programs that it started or tried to start.
+    pub launches: Vec<Launch>,
     /// The child processes that it started and that never came under control.
     pub helpers: Vec<Launch>,
     /// The programs that ran without control and so hid a part of the run.
@@ -341,7 +343,10 @@ impl Records {
             Record::Granules(g) => merge_granules(&mut self.granules, g),
             Record::Flagged(granule) => seen.unfinished.entry(process).or_default().0.push(granule),
             Record::EarlyPair(pair) => seen.unfinished.entry(process).or_default().1.push(pair),
-            Record::Launch(record) => seen.launches.add(id, Of { process, record }),
+            Record::Launch(record) => {
+                self.launches.push(record.clone());
+                seen.launches.add(id, Of { process, record });
+            }
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
             Record::AtomicVariables(count) => self.atomic_variables += count,

@@ -144,6 +144,13 @@ fn print_command(manifest: &Manifest) {
     for (name, value) in &manifest.environment {
         print_row("environment", &format!("{}={}", name.0.display(), quoted(value)));
     }
+    for (name, _) in &manifest.withheld {
+        let name = name.0.display();
+        print_row(
+            "inherits",
+            &format!("{name} (its value is not in the bundle; a replay takes it from its own environment)"),
+        );
+    }
 }
 
 /// Whether the argument of `replay` names a bundle, not a finding or a token.

@@ -33,6 +33,7 @@ mod stdin;
 mod table;
 mod test;
 mod tsan_options;
+mod variables;
 mod verify;
 
 use refusal::{failed, misused};

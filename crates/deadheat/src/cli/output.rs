@@ -89,6 +89,7 @@ pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit:
         replay_commands: replay_commands(&hunt.report),
         ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
+    list_kept_variables(hunt.store.as_deref(), output);
     let write = |format, to: &mut dyn Write| format::write_to(&hunt.report, format, &options, to);
     let written = print(&mut anstream::stderr(), &|to| write(Format::Human, to))
         .and(output.output.as_ref().map_or(Ok(()), |_| deliver(&|to| write(output.format, to), output)))
@@ -98,6 +99,7 @@ pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit:
 }
 
 fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &format::Options) -> ExitCode {
+    list_kept_variables(hunt.store.as_deref(), output);
     // A suite's text report has its trouble among the totals.
     let with_trouble = format::Options {
         trouble: hunt.trouble.clone(),
@@ -106,6 +108,13 @@ fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &
     let own = if matches!(output.format, Format::Brief | Format::Github) { &with_trouble } else { options };
     let written = deliver(&|to| format::write_to(&hunt.report, output.format, own, to), output);
     status_of(hunt, output, completeness, written.and(further(&hunt.report, output, &with_trouble)))
+}
+
+fn list_kept_variables(store: Option<&Path>, output: &Output) {
+    let machine_reads_stdout = output.format != Format::Human && output.output.is_none();
+    if let Some(store) = store.filter(|_| may_announce(output.quiet, machine_reads_stdout)) {
+        super::variables::list_kept(store);
+    }
 }
 
 /// Writes the files of `--also`. One that fails does not keep the others from being written.
@@ -155,6 +164,7 @@ pub fn scanned(report: &Report, output: &Output) -> ExitCode {
 
 /// Writes the reports of several programs, each under its heading; the gravest exit status counts.
 pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> ExitCode {
+    list_kept_variables(Some(store), output);
     let options = options(output, Some(store), reports.first().map(|(_, report)| report));
     let one = |(heading, report): &(String, Report)| {
         let text = format::write(report, output.format, &options);

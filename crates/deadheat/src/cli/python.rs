@@ -19,8 +19,15 @@ const SOURCE_DIRECTORY: &str = "/usr/share/deadheat/python";
 macro_rules! sources {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../python/", $name)))),*] };
 }
-const UNINSTRUMENTED: [(&str, &str); 6] =
-    sources!("main.c", "frames.c", "locks.c", "loops.c", "methods.c", "objects.c");
+const UNINSTRUMENTED: [(&str, &str); 7] = sources!(
+    "main.c",
+    "environment.c",
+    "frames.c",
+    "locks.c",
+    "loops.c",
+    "methods.c",
+    "objects.c"
+);
 const OTHERS: [(&str, &str); 4] = sources!("lists.c", "hooks.h", "launcher.h", "deadheat_pytest.py");
 
 /// Why an interpreter cannot run under deadheat.

@@ -176,7 +176,8 @@ fn run(
         interrupted: interrupted.clone(),
         host: None,
     };
-    let stage = |isolate| Stage::new(input.program(), options(isolate)).map_err(|e| Error::Other(e.to_string()));
+    let stage_of = |program, isolate| Stage::new(program, options(isolate)).map_err(|e| Error::Other(e.to_string()));
+    let stage = |isolate| stage_of(input.program_as_recorded(), isolate);
     if arguments.gdb {
         let debugging = Debugging::prepare(&stage(!arguments.no_isolation)?, execution, finding);
         return debug(
@@ -186,8 +187,14 @@ fn run(
             &input.client,
         );
     }
-    let stage = stage(!arguments.no_isolation)?;
-    let again = replay::again(&stage, execution)?;
+    let mut stage = stage(!arguments.no_isolation)?;
+    let mut again = replay::again(&stage, execution)?;
+    let varies = finding.is_some_and(|finding| finding.varies);
+    // The run may depend on a withheld variable for which it got a filler.
+    if !again.by_policy.same() && !varies && input.program().environment != stage.program.environment {
+        stage = stage_of(input.program(), !arguments.no_isolation)?;
+        again = replay::again(&stage, execution)?;
+    }
     let shown = again.by_policy.run();
     print_output(shown);
     if let Some(finding) = finding {
@@ -232,6 +239,9 @@ fn run(
     if let Some(by_schedule) = &again.by_schedule {
         let how = format!("following its {} recorded switches", execution.switches.len());
         same &= tell(&how, by_schedule, execution.schedule_hash);
+    }
+    if !same {
+        super::variables::warn_of_missing(input);
     }
     Ok(if same {
         ExitCode::SUCCESS

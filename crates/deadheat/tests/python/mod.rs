@@ -100,6 +100,27 @@ fn each_node_is_a_test_and_an_edited_one_is_searched_again() {
 }
 
 #[test]
+fn a_look_up_in_os_environ_asks_by_name_and_a_copy_does_not() {
+    let place = Place::new("python-environment");
+    build(&place, DEBIAN, "letters", LETTERS);
+    place.write(
+        "count.py",
+        "import letters, os, threading\n\
+         copies = os.environ.copy(), {**os.environ}, list(os.environ.items())\n\
+         for _ in range(int(os.getenv('N'))):\n    \
+             threading.Thread(target=letters.distinct, args=[os.environ['WORD'].encode()]).start()\n",
+    );
+    let mut hunt = place.tool(&["hunt", "--store", "store", "--runs", "40", "--", DEBIAN, "count.py"]);
+    hunt.envs([("N", "2"), ("WORD", "banana"), ("UNREAD", "made-up-value-4711")]);
+    let printed = crate::programs::text(&hunt.output().unwrap());
+    let kept = deadheat_campaign::Store::read(&place.join("store")).and_then(|store| store.kept_variables());
+    let is_kept = ["N", "WORD", "UNREAD"].map(|name| kept.as_ref().expect(&printed).contains(name));
+    assert_eq!(is_kept, [true, true, false], "{printed}");
+    let (status, printed) = place.run(&["replay", "--store", "store", "F1"]);
+    assert_eq!(status, 0, "{printed}");
+}
+
+#[test]
 fn an_unusable_interpreter_or_an_uninstrumented_program_is_refused() {
     let place = Place::new("python-refused");
     let description = r#"{"implementation":"cpython","version":[3,9],"build":"","executable":"old","include":"","abi":"","directories":[]}"#;

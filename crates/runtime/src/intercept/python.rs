@@ -52,6 +52,10 @@ hook! {
         unsafe { core::ptr::copy_nonoverlapping(node.as_ptr(), buffer, node.len().min(capacity)) };
         node.len()
     }
+    fn dh_python_variable(_t; name: *const u8, length: usize) {
+        // SAFETY: the launcher's bytes.
+        crate::os::usage::variable(unsafe { core::slice::from_raw_parts(name, length) });
+    }
     fn dh_python_loop(_t;) {
         if table::live() > 1 {
             token::yield_spin(None);

@@ -80,7 +80,7 @@ impl Explorer<'_> {
             };
             finding.replay = Some(Token::new(input.program, input.hash(), &ending.plan, hash).encode());
             let kept = store.together(|| {
-                store.save_input(&input)?;
+                store.save_used_input(&input, stage.asked_variables())?;
                 store.identify(&mut finding)?;
                 store.save(&finding, input.program, input.hash(), Some(&execution))
             });

@@ -312,7 +312,7 @@ impl Subject<'_> {
             finding.replay = execution.as_ref().map(|e| self.token(e));
         }
         self.store.together(|| {
-            self.store.save_input(self.input)?;
+            self.store.save_used_input(self.input, self.stage.asked_variables())?;
             for candidate in &judged.candidates {
                 self.store.save_suspicion(candidate, program, input)?;
             }

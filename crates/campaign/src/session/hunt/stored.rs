@@ -177,7 +177,7 @@ impl Subject<'_> {
     /// Keeps findings as they are now; within a transaction.
     pub(super) fn save_shown(&self, shown: Vec<Found>) -> Result<(), StoreError> {
         if !shown.is_empty() {
-            self.store.save_input(self.input)?;
+            self.store.save_used_input(self.input, self.stage.asked_variables())?;
         }
         let (command, mut sources) = (identity::command(self.input), Sources::default());
         for (mut finding, execution) in shown {

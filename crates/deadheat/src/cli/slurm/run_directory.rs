@@ -65,7 +65,7 @@ impl RunDirectory {
         let key = Fnv::default().bytes(&identity).bytes(request.stdin).hex();
         let path = std::path::absolute(request.store.join("slurm").join(&key)).map_err(failed)?;
         for directory in [STORES, LOGS] {
-            // The stores hold the user's environment.
+            // The stores hold the inputs of the user's tests.
             let made = fs::DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)

@@ -1,0 +1,118 @@
+//! Which values of environment variables may be stored, and what stands in for the others.
+//!
+//! A value is kept if it is read by name, or if it was set for the test. Any other is *withheld*: only its name and its length
+//! are stored, because they decide the addresses on the stack and the work of code that walks `environ`. A stored input holds
+//! NUL bytes in place of such a value, which no real value can contain.
+//!
+//! A later command takes a withheld value from its own environment.
+
+use deadheat_confirm::stage::variables::VariableNames;
+use std::collections::HashMap;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+
+/// An environment as it is stored.
+pub type Environment = [(Vec<u8>, Vec<u8>)];
+
+/// The variables that the loader, the C library or deadheat read by name without a call of `getenv` that a run could record.
+/// The names are whole, since a prefix such as `LD_` or `LANG` also begins the names of the keys of web services.
+const READ_UNSEEN: &str = "\
+    HOME PATH PWD TMPDIR TSAN_OPTIONS \
+    GLIBC_TUNABLES LD_AUDIT LD_BIND_NOT LD_BIND_NOW LD_DYNAMIC_WEAK LD_HWCAP_MASK LD_LIBRARY_PATH LD_ORIGIN_PATH \
+    LD_PREFER_MAP_32BIT_EXEC LD_PRELOAD \
+    MALLOC_ARENA_MAX MALLOC_ARENA_TEST MALLOC_CHECK_ MALLOC_CONF MALLOC_MMAP_MAX_ MALLOC_MMAP_THRESHOLD_ MALLOC_PERTURB_ \
+    MALLOC_TOP_PAD_ MALLOC_TRIM_THRESHOLD_ \
+    LANG LANGUAGE LC_ADDRESS LC_ALL LC_COLLATE LC_CTYPE LC_IDENTIFICATION LC_MEASUREMENT LC_MESSAGES LC_MONETARY LC_NAME \
+    LC_NUMERIC LC_PAPER LC_TELEPHONE LC_TIME \
+    DATEMSK GCONV_PATH HOSTALIASES LOCALDOMAIN LOCPATH NLSPATH POSIXLY_CORRECT RES_OPTIONS TZ TZDIR";
+/// A shorter value may be part of another by chance.
+const SHORTEST_COPIED: usize = 8;
+/// Each byte of a value that is not known.
+const FILLER: u8 = b'x';
+
+/// Whether this stands for a withheld value.
+pub fn is_withheld(value: &[u8]) -> bool {
+    value.first() == Some(&0)
+}
+
+/// Withholds the values that no run has asked for, unless they were set for the test.
+///
+/// A variable was set for the test if deadheat's own environment, `inherited`, does not have it so. Such a value is still
+/// withheld if it contains a withheld one, unless that is a part of `public`, the paths that are stored anyway.
+pub fn withhold(
+    environment: &mut Environment,
+    asked: &VariableNames,
+    inherited: &HashMap<OsString, OsString>,
+    public: &[&[u8]],
+) {
+    let is_read = |name: &[u8]| asked.contains(name) || READ_UNSEEN.split(' ').any(|known| known.as_bytes() == name);
+    let may_be_secret = |(name, value): &(&[u8], &[u8])| {
+        value.len() >= SHORTEST_COPIED
+            && !value.starts_with(b"/")
+            && !is_read(name)
+            && !public.iter().any(|path| contains(path, value))
+    };
+    let all = inherited
+        .iter()
+        .map(|(name, value)| (name.as_bytes(), value.as_bytes()));
+    let secrets = Vec::from_iter(all.filter(may_be_secret).map(|(_, value)| value));
+    // Deadheat's own variables hold the rules of the test's harness, which are a part of the input's hash.
+    let unread = environment
+        .iter_mut()
+        .filter(|(name, _)| !is_read(name) && !name.starts_with(b"DEADHEAT_"));
+    for (name, value) in unread {
+        let is_inherited = inherited
+            .get(OsStr::from_bytes(name))
+            .is_some_and(|own| own.as_bytes() == value);
+        if is_inherited || secrets.iter().any(|secret| contains(value, secret)) {
+            value.fill(0);
+        }
+    }
+}
+
+fn contains(text: &[u8], part: &[u8]) -> bool {
+    text.windows(part.len()).any(|window| window == part)
+}
+
+/// The value that this process has for a variable.
+pub fn current(name: &[u8]) -> Option<OsString> {
+    std::env::var_os(OsStr::from_bytes(name))
+}
+
+/// A value of this length that stands for an unknown one.
+pub fn filler(length: usize) -> OsString {
+    OsString::from_vec(vec![FILLER; length])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The names of the variables whose values are kept.
+    fn kept(own: &[(&str, &str)], inherited: &[(&str, &str)], asked: &[&str]) -> Vec<String> {
+        let all = inherited.iter().chain(own);
+        let mut environment = Vec::from_iter(all.map(|(name, value)| (Vec::from(*name), Vec::from(*value))));
+        let inherited = inherited.iter().map(|(name, value)| (name.into(), value.into()));
+        let asked = asked.iter().map(|name| Vec::from(*name)).collect();
+        withhold(&mut environment, &asked, &inherited.collect(), &[b"/src/my-project"]);
+        environment.retain(|(_, value)| !is_withheld(value));
+        Vec::from_iter(
+            environment
+                .into_iter()
+                .map(|(name, _)| String::from_utf8(name).unwrap()),
+        )
+    }
+
+    #[test]
+    fn an_inherited_value_is_kept_only_if_it_is_read_by_name() {
+        let inherited = ["MODE", "TOKEN", "LANG", "LANGCHAIN_API_KEY", "LD_SDK_KEY"].map(|name| (name, "1"));
+        assert_eq!(kept(&[], &inherited, &["MODE"]), ["MODE", "LANG"]);
+    }
+
+    #[test]
+    fn a_setting_of_the_test_is_kept_unless_it_copies_a_withheld_value() {
+        let inherited = [("PASSWORD", "made-up-4711"), ("PROJECT", "my-project")];
+        let own = [("URL", "db://me:made-up-4711@host"), ("DATA", "/src/my-project/data")];
+        assert_eq!(kept(&own, &inherited, &[]), ["DATA"]);
+    }
+}

@@ -1,0 +1,30 @@
+//! Tells the user which environment variables have their values in a store, and which a stored run now lacks.
+
+use deadheat_campaign::Store;
+use deadheat_campaign::input::Input;
+use deadheat_campaign::report::reading::printable;
+use std::path::Path;
+
+/// Names the variables whose values anybody can read who gets the store.
+pub fn list_kept(store: &Path) {
+    let names = Store::read(store).and_then(|store| store.kept_variables());
+    let names = Vec::from_iter(names.unwrap_or_default());
+    if !names.is_empty() {
+        anstream::eprintln!(
+            "deadheat: the store keeps the values of these environment variables: {}",
+            printable(&names.join(", "))
+        );
+    }
+}
+
+/// Names the variables that the recorded runs had, and that neither the store nor this process has a value for.
+pub fn warn_of_missing(input: &Input) {
+    let names = input.missing_variables();
+    if !names.is_empty() {
+        anstream::eprintln!(
+            "deadheat: note: these environment variables were set during the hunt, but are neither in the store nor set now: \
+             {}. If the program needs one of them, set it and try again",
+            printable(&names.join(", "))
+        );
+    }
+}
