@@ -4,6 +4,7 @@ mod cheap_runs;
 mod in_place;
 mod repeated_loads;
 mod serving;
+mod teamwork;
 
 // These are only checked here, which is quicker than linking each.
 #[allow(dead_code)]

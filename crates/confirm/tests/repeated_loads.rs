@@ -90,7 +90,7 @@ int main(void) {
 }
 "#;
 
-fn build(directory: &Path, source: &str) -> Stage {
+pub fn build(directory: &Path, source: &str) -> Stage {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let dist = std::env::var_os("DEADHEAT_DIST").map_or_else(|| root.join("dist"), PathBuf::from);
     std::fs::create_dir_all(directory).unwrap();
