@@ -6,6 +6,8 @@ use serde_json::Value;
 
 /// The bugs of `planted.c`.
 const BUGS: [&str; 4] = ["RACE", "LOST_UPDATE", "DEADLOCK", "OUTPUT"];
+/// The ways in which a test of `planted.c` does not pass under any schedule.
+const FAULTS: [&str; 3] = ["FAILS", "CRASHES", "NEVER_ENDS"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Harness {
@@ -115,22 +117,59 @@ fn check(project: &Project, harness: Harness, bug: &str, at: usize, has_cache: b
     assert_eq!(clean(&report), 2, "{context}");
 }
 
+/// A test that does not pass gives exit status 3, also where its script hides that.
+fn check_fault(project: &Project, harness: Harness, fault: &str, at: usize) {
+    project.must("rm", &["-rf", ".deadheat", "build/.deadheat", "merged"]);
+    // On a slow machine this limit stops the other tests too, which changes nothing that is asserted.
+    project.0.write(
+        "deadheat.toml",
+        if fault == "NEVER_ENDS" { "timeout = '1s'" } else { "" },
+    );
+    build(project, harness, fault, at);
+    let report = run(project, harness);
+    let context = format!("{fault} in test {at} of {harness:?}: {report:#?}");
+    let mut own = report
+        .tests()
+        .filter(|test| test["name"].as_str().unwrap().contains(&at.to_string()));
+    let is_red = |test: &Value| test["status"] == "failed-by-itself" || test["unchecked"] == true;
+    assert!(report.status == 3 && own.any(is_red), "{context}");
+    assert!(
+        fault == "NEVER_ENDS" || report.with("clean").split('|').count() == 2,
+        "{context}"
+    );
+}
+
+/// Checks those of the three faults of each harness that `is_chosen` names by their numbers.
+fn check_faults(harnesses: &[Harness], is_chosen: impl Fn(usize, usize) -> bool) {
+    for (number, &harness) in harnesses.iter().enumerate() {
+        let project = configured(harness);
+        for fault in (0..FAULTS.len()).filter(|fault| is_chosen(number, *fault)) {
+            check_fault(&project, harness, FAULTS[fault], (number + fault) % 3 + 1);
+        }
+    }
+}
+
+fn configured(harness: Harness) -> Project {
+    let project = Project::copy("planted", "planted");
+    build(&project, harness, "NONE", 0);
+    match harness {
+        Harness::CTest | Harness::CTestScript | Harness::GoogleTest | Harness::Doctest | Harness::Catch2 => {
+            project.must("cmake", &["-G", "Ninja", "-B", "build"])
+        }
+        Harness::Meson => project.must("meson", &["setup", "build"]),
+        Harness::Cargo => {
+            project.0.write("Cargo.toml", MANIFEST);
+            project.0.write("build.rs", BUILD_SCRIPT);
+        }
+        _ => {}
+    }
+    project
+}
+
 /// Checks those of the 24 combinations of each harness that `is_chosen` names by their numbers.
 fn check_all(harnesses: &[Harness], is_chosen: impl Fn(usize, usize) -> bool) {
     for (number, &harness) in harnesses.iter().enumerate() {
-        let project = Project::copy("planted", "planted");
-        build(&project, harness, "NONE", 0);
-        match harness {
-            Harness::CTest | Harness::CTestScript | Harness::GoogleTest | Harness::Doctest | Harness::Catch2 => {
-                project.must("cmake", &["-G", "Ninja", "-B", "build"])
-            }
-            Harness::Meson => project.must("meson", &["setup", "build"]),
-            Harness::Cargo => {
-                project.0.write("Cargo.toml", MANIFEST);
-                project.0.write("build.rs", BUILD_SCRIPT);
-            }
-            _ => {}
-        }
+        let project = configured(harness);
         // Nothing in `cargo test` judges a test's output.
         let applies = |combination: usize| (harness, BUGS[combination % 4]) != (Harness::Cargo, "OUTPUT");
         for combination in (0..24).filter(|combination| applies(*combination) && is_chosen(number, *combination)) {
@@ -164,6 +203,17 @@ fn no_harness_calls_any_planted_bug_clean() {
 #[ignore = "90 combinations"]
 fn no_slow_harness_calls_any_planted_bug_clean() {
     check_all(&SLOW_HARNESSES, |_, _| true);
+}
+
+#[test]
+fn no_harness_passes_a_test_that_fails_or_crashes() {
+    check_faults(&HARNESSES, |harness, fault| fault == harness % 2);
+}
+
+#[test]
+#[ignore = "33 combinations, a third of which wait for time limits"]
+fn no_harness_passes_any_test_that_fails_crashes_or_never_ends() {
+    check_faults(&[&HARNESSES[..], &SLOW_HARNESSES].concat(), |_, _| true);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { NONE, RACE, LOST_UPDATE, DEADLOCK, OUTPUT };
+enum { NONE, RACE, LOST_UPDATE, DEADLOCK, OUTPUT, FAILS, CRASHES, NEVER_ENDS };
 
 static pthread_mutex_t first = PTHREAD_MUTEX_INITIALIZER, second = PTHREAD_MUTEX_INITIALIZER;
 static int total, bug;
@@ -34,6 +34,9 @@ int planted(int number) {
     pthread_t threads[2];
     for (long n = 0; n < 2; n++) pthread_create(&threads[n], 0, add, (void *)n);
     for (int n = 0; n < 2; n++) pthread_join(threads[n], 0);
+    if (bug == FAILS) total = 1;
+    if (bug == CRASHES) *(volatile int *)(long)(total - 2) = 1;
+    for (volatile long turns = 0; bug == NEVER_ENDS; turns++) {}
     if (getenv("TAP")) printf("1..1\n%s 1\n", total == 2 ? "ok" : "not ok");
     else printf("total %d\n", total);
     return total != 2 && bug != OUTPUT;
