@@ -210,6 +210,11 @@ const TEST_PACKAGES: &[Package] = &[
         purpose: "the tests of `deadheat test`",
     },
     Package {
+        name: "libboost-test-dev",
+        shows: "/usr/lib/x86_64-linux-gnu/libboost_unit_test_framework.a",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
         name: "libglib2.0-dev",
         shows: "/usr/include/glib-2.0/glib.h",
         purpose: "the test of GLib's locks and test framework",

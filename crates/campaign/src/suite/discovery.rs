@@ -3,6 +3,7 @@
 //! A build system gives commands. Each command whose executable uses a known test framework is then split into one
 //! command per test case. A command that cannot be split stays one test, so nothing is lost.
 
+mod boost;
 mod catch2;
 mod ctest;
 mod doctest;

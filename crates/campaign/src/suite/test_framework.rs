@@ -11,6 +11,8 @@ pub enum Framework {
     Catch2V3,
     /// doctest.
     Doctest,
+    /// Boost.Test.
+    BoostTest,
     /// Qt Test.
     QtTest,
     /// GLib's `g_test_run`.

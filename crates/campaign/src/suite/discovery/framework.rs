@@ -3,7 +3,7 @@
 //! A framework is recognised by strings in the file, so that no other program is ever run with options that it does not
 //! know.
 
-use super::{catch2, doctest, glib, gtest, qt, utest};
+use super::{boost, catch2, doctest, glib, gtest, qt, utest};
 use crate::suite::inputs::libtest::{self, Choice};
 use crate::suite::test_case::Test;
 use crate::suite::test_framework::Framework;
@@ -13,7 +13,11 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
-const MARKERS: [(&str, Framework); 12] = [
+const MARKERS: [(&str, Framework); 15] = [
+    // A Boost.Test module may link GoogleTest for the sake of its mocks.
+    ("Lists the content of test tree", Framework::BoostTest),
+    ("_ZN5boost9unit_test14unit_test_main", Framework::BoostTest),
+    ("9unit_test9ut_detail24auto_test_unit_registrar", Framework::BoostTest),
     ("gtest_list_tests", Framework::GoogleTest),
     ("_ZN7testing8internal23MakeAndRegisterTestInfo", Framework::GoogleTest),
     ("--list-test-names-only", Framework::Catch2V2),
@@ -138,6 +142,7 @@ impl Framework {
             Framework::GoogleTest => gtest::executed(&output),
             Framework::Catch2V2 | Framework::Catch2V3 => catch2::executed(&output),
             Framework::Doctest => doctest::executed(&output),
+            Framework::BoostTest => boost::executed(&output),
             Framework::QtTest => qt::executed(&output),
             Framework::Glib => glib::executed(&output),
             Framework::Utest => utest::executed(&output),
@@ -156,6 +161,7 @@ impl Framework {
             Framework::GoogleTest => gtest::QUERIES,
             Framework::Catch2V2 | Framework::Catch2V3 => catch2::QUERIES,
             Framework::Doctest => doctest::QUERIES,
+            Framework::BoostTest => boost::QUERIES,
             Framework::QtTest => qt::QUERIES,
             Framework::Glib => glib::QUERIES,
             Framework::Utest => utest::QUERIES,
@@ -171,6 +177,7 @@ impl Framework {
             Framework::Catch2V2 => catch2::selected(program, &words(program)?, catch2::Version::Two),
             Framework::Catch2V3 => catch2::selected(program, &words(program)?, catch2::Version::Three),
             Framework::Doctest => doctest::selected(program),
+            Framework::BoostTest => boost::selected(program, &words(program)?),
             Framework::QtTest | Framework::Glib | Framework::Utest => None,
             Framework::Libtest | Framework::CustomRustHarness => Some(Choice::of(&program.args).tests(program)?.len()),
         }
@@ -187,6 +194,7 @@ impl Framework {
             (Framework::Catch2V2, Some(arguments)) => catch2::cases(program, &arguments, catch2::Version::Two),
             (Framework::Catch2V3, Some(arguments)) => catch2::cases(program, &arguments, catch2::Version::Three),
             (Framework::Doctest, Some(arguments)) => doctest::cases(program, &arguments),
+            (Framework::BoostTest, Some(arguments)) => boost::cases(program, &arguments),
             (Framework::QtTest, Some(arguments)) => qt::cases(program, &arguments),
             (Framework::Glib, Some(arguments)) => glib::cases(program, &arguments),
             (Framework::Utest, Some(arguments)) => utest::cases(program, &arguments),
@@ -299,6 +307,13 @@ mod tests {
                 QtTest,
                 "Totals: 2 passed, 0 failed, 0 skipped, 0 blacklisted, 1ms",
                 Nothing,
+            ),
+            (BoostTest, "Test setup error: test tree is empty", Nothing),
+            (BoostTest, "  3 test cases out of 3 skipped", Skipped),
+            (
+                BoostTest,
+                "  1 test case out of 3 passed\n  2 test cases out of 3 skipped",
+                Cases,
             ),
             (Glib, "# random seed: R02S\n1..0", Nothing),
             (Glib, "ok 1 /a # SKIP no network\n1..1", Skipped),

@@ -1,0 +1,291 @@
+//! The test cases of a Boost.Test executable.
+//!
+//! Its listing ignores `--run_test`, so the filters are applied here, by the rules of `deduce_run_status` in Boost's
+//! `framework.ipp`. A case runs in one process with the cases that it depends on, which Boost adds by itself.
+
+use super::framework::{Case, Cases, Executed};
+use super::wildcard;
+use crate::suite::native;
+use deadheat_confirm::Program;
+use std::collections::{BTreeSet, HashMap};
+
+/// Arguments with which it runs no test.
+pub(super) const QUERIES: &[&str] = &[
+    "--list_content",
+    "--list_content=HRF",
+    "--list_content=DOT",
+    "--list_labels",
+    "--usage",
+    "--version",
+];
+/// These have a meaning in a filter. Recent versions of Boost replace them in names.
+const SPECIAL: [char; 7] = [':', '*', '@', '+', '!', '/', ','];
+
+/// A command line, taken apart.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Command<'a> {
+    filters: Vec<&'a str>,
+    /// Boost's other options.
+    options: Vec<&'a str>,
+    /// `--` and the words after it, which belong to the test module.
+    custom: &'a [&'a str],
+}
+
+impl<'a> Command<'a> {
+    fn of(program: &'a Program, arguments: &'a [&'a str]) -> Command<'a> {
+        let end = arguments.iter().position(|word| *word == "--");
+        let (own, custom) = arguments.split_at(end.unwrap_or(arguments.len()));
+        let mut command = Command {
+            custom,
+            ..Command::default()
+        };
+        let mut words = own.iter().copied();
+        while let Some(word) = words.next() {
+            let (name, value) = word.split_once('=').unzip();
+            // Boost accepts any unambiguous prefix of an option.
+            match name.unwrap_or(word) {
+                name if name == "-t" || name.starts_with("--ru") && "--run_test".starts_with(name) => {
+                    command.filters.extend(value.or_else(|| words.next()));
+                }
+                _ => command.options.push(word),
+            }
+        }
+        if command.filters.is_empty() {
+            command.filters.extend(variable(program, "BOOST_TEST_RUN_FILTERS"));
+        }
+        command
+    }
+}
+
+fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
+    program.environment.iter().find(|(known, _)| known == name)?.1.to_str()
+}
+
+/// A test case or a suite.
+#[derive(Debug, Default)]
+struct Unit {
+    /// The names from the outermost suite down to its own; empty for the master suite.
+    path: Vec<String>,
+    labels: Vec<String>,
+    is_suite: bool,
+    is_enabled_by_default: bool,
+    parent: Option<usize>,
+    /// The index after that of its last descendant.
+    end: usize,
+    dependencies: Vec<usize>,
+}
+
+/// The units of an executable. Each suite comes directly before its descendants.
+struct Tree(Vec<Unit>);
+
+impl Tree {
+    fn list(program: &Program, command: &Command<'_>) -> Option<Tree> {
+        let bare = Program {
+            args: Vec::new(),
+            ..program.clone()
+        };
+        let arguments = [&["--list_content=DOT", "--report_sink=stdout"], command.custom].concat();
+        match native::list(&bare, &arguments)? {
+            (0, listing) => Tree::parse(&listing),
+            _ => None,
+        }
+    }
+
+    /// Only the listing in Graphviz's format has labels and dependencies.
+    fn parse(listing: &str) -> Option<Tree> {
+        let (mut units, mut open) = (Vec::<Unit>::new(), Vec::<usize>::new());
+        let (mut indices, mut dependencies) = (HashMap::new(), Vec::new());
+        for line in listing.split_once("digraph G {")?.1.lines() {
+            if line == "{" {
+                units.last_mut()?.is_suite = true;
+                open.push(units.len() - 1);
+            } else if line == "}" {
+                let Some(suite) = open.pop() else { break };
+                units[suite].end = units.len();
+            } else if let Some((edge, _)) = line.split_once("[color=red") {
+                dependencies.push(edge.split_once(" -> ")?);
+            } else if let Some((id, attributes)) = line.split_once("[shape=") {
+                let (style, label) = attributes.strip_suffix("\"];")?.split_once(",label=\"")?;
+                let (name, parent) = (label.split('|').next()?, open.last().copied());
+                let labels = label.split_once("|labels:").map_or("", |(_, labels)| labels);
+                indices.insert(id, units.len());
+                units.push(Unit {
+                    path: parent.map_or(Vec::new(), |suite| [&units[suite].path[..], &[name.into()]].concat()),
+                    labels: labels.split(" @").skip(1).map(String::from).collect(),
+                    is_enabled_by_default: style.ends_with("color=green"),
+                    parent,
+                    end: units.len() + 1,
+                    ..Unit::default()
+                });
+            }
+        }
+        for (unit, dependency) in dependencies {
+            units[*indices.get(unit)?].dependencies.push(*indices.get(dependency)?);
+        }
+        (open.is_empty() && !units.is_empty()).then_some(Tree(units))
+    }
+
+    fn cases_in(&self, unit: usize) -> impl Iterator<Item = usize> {
+        (unit..self.0[unit].end).filter(|index| !self.0[*index].is_suite)
+    }
+
+    /// The units that a case or one of its suites depends on.
+    fn dependencies(&self, case: usize) -> impl Iterator<Item = usize> {
+        let with_suites = std::iter::successors(Some(case), |unit| self.0[*unit].parent);
+        with_suites.flat_map(|unit| self.0[unit].dependencies.iter().copied())
+    }
+
+    /// The cases that one filter names, by a label or by a path.
+    fn matching(&self, filter: &str) -> Vec<usize> {
+        let levels: Vec<&str> = filter.split('/').filter(|level| !level.is_empty()).collect();
+        let has_name = |(level, name): (&&str, &String)| level.split(',').any(|one| wildcard::matches(one, name));
+        let matches = |unit: &Unit| match filter.strip_prefix('@') {
+            Some(label) => unit.labels.iter().any(|own| own == label),
+            None => unit.path.len() == levels.len() && levels.iter().zip(&unit.path).all(has_name),
+        };
+        let units = (0..self.0.len()).filter(|index| matches(&self.0[*index]));
+        units.flat_map(|unit| self.cases_in(unit)).collect()
+    }
+
+    /// Enables these cases and all that they depend on.
+    fn enable(&self, enabled: &mut BTreeSet<usize>, mut cases: Vec<usize>) {
+        while let Some(case) = cases.pop() {
+            if enabled.insert(case) {
+                cases.extend(self.dependencies(case).flat_map(|unit| self.cases_in(unit)));
+            }
+        }
+    }
+
+    /// The cases that the filters ask for, and those of them that Boost runs.
+    fn select(&self, filters: &[&str]) -> (BTreeSet<usize>, BTreeSet<usize>) {
+        let filters = filters.iter().flat_map(|filter| filter.split(':'));
+        let (disablers, enablers): (Vec<&str>, Vec<&str>) = filters
+            .filter(|filter| !filter.is_empty())
+            .partition(|filter| filter.starts_with('!'));
+        let (mut asked, mut enabled) = (BTreeSet::new(), BTreeSet::new());
+        if enablers.iter().all(|filter| filter.starts_with('+')) {
+            asked.extend(self.cases_in(0));
+            enabled.extend(self.cases_in(0).filter(|case| self.0[*case].is_enabled_by_default));
+        }
+        for filter in enablers {
+            self.enable(&mut enabled, self.matching(filter.trim_start_matches('+')));
+        }
+        asked.extend(&enabled);
+        for case in disablers.iter().flat_map(|filter| self.matching(&filter[1..])) {
+            asked.remove(&case);
+            enabled.remove(&case);
+        }
+        // A case is skipped if it depends on a unit that does not run.
+        loop {
+            let is_missing = |unit| !self.cases_in(unit).any(|case| enabled.contains(&case));
+            let skipped = enabled.iter().find(|case| self.dependencies(**case).any(is_missing));
+            match skipped.copied() {
+                Some(case) => enabled.remove(&case),
+                None => return (asked, enabled),
+            };
+        }
+    }
+
+    fn name(&self, unit: usize) -> String {
+        self.0[unit].path.join("/")
+    }
+
+    /// The filter for one case. A dependency on a suite would also enable those of its cases that do not run otherwise.
+    fn filter(&self, case: usize, running: &BTreeSet<usize>) -> String {
+        let mut needed = BTreeSet::new();
+        self.enable(&mut needed, vec![case]);
+        let unwanted = needed.difference(running).filter(|other| **other != case);
+        unwanted.fold(self.name(case), |filter, other| format!("{filter}:!{}", self.name(*other)))
+    }
+}
+
+pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
+    let command = Command::of(program, arguments);
+    let can_be_named = |unit: &Unit| unit.path.iter().all(|name| !name.contains(SPECIAL));
+    let Some(tree) = Tree::list(program, &command).filter(|tree| tree.0.iter().all(can_be_named)) else {
+        return Cases::Unknown;
+    };
+    let (asked, running) = tree.select(&command.filters);
+    // The default report does not say whether a precondition has skipped the case.
+    let sets_report = |word: &&str| *word == "-r" || word.starts_with("--report_l");
+    let report = (!command.options.iter().any(sets_report)).then_some("--report_level=short");
+    Cases::listed(asked.into_iter().map(|case| {
+        let filter = format!("--run_test={}", tree.filter(case, &running));
+        let own = [&[&*filter], report.as_slice(), command.custom].concat();
+        Case {
+            is_disabled: !running.contains(&case),
+            ..Case::with_arguments(&tree.name(case), &command.options, &own)
+        }
+    }))
+}
+
+/// The number of test cases that a command would run.
+pub(super) fn selected(program: &Program, arguments: &[&str]) -> Option<usize> {
+    let command = Command::of(program, arguments);
+    Some(Tree::list(program, &command)?.select(&command.filters).1.len())
+}
+
+/// Reads a setup error, or the lines of a short report such as `1 test case out of 3 passed`.
+pub(super) fn executed(output: &str) -> Option<Executed> {
+    let errors = ["no test cases matching filter", "test tree is empty"];
+    if (errors.iter()).any(|error| output.contains(&format!("Test setup error: {error}"))) {
+        return Some(Executed::Nothing);
+    }
+    let is_count = |line: &&str| line.contains(" test case out of ") || line.contains(" test cases out of ");
+    let counts: Vec<&str> = output.lines().filter(is_count).collect();
+    let are_skipped = counts.iter().all(|line| line.ends_with(" skipped"));
+    (!counts.is_empty()).then_some(if are_skipped { Executed::Skipped } else { Executed::Cases })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `after` depends on the suite `s`, and `stranded` on the disabled case in it.
+    const LISTING: &str = r#"digraph G {rankdir=LR;
+tu1[shape=ellipse,peripheries=2,fontname=Helvetica,color=green,label="m"];
+{
+tu2[shape=Mrecord,fontname=Helvetica,color=green,label="s|t.cpp(1)|labels: @slow @io"];
+tu1 -> tu2;
+{
+tu65536[shape=Mrecord,fontname=Helvetica,color=green,label="on|t.cpp(2)"];
+tu65537[shape=Mrecord,fontname=Helvetica,color=yellow,label="off|t.cpp(3)"];
+}
+tu65538[shape=Mrecord,fontname=Helvetica,color=green,label="after|t.cpp(4)"];
+tu65538 -> tu2[color=red,style=dotted,constraint=false];
+tu65539[shape=Mrecord,fontname=Helvetica,color=green,label="stranded|t.cpp(5)"];
+tu65539 -> tu65537[color=red,style=dotted,constraint=false];
+}
+}
+"#;
+
+    #[test]
+    fn filters_select_what_boost_runs() {
+        let tree = Tree::parse(LISTING).unwrap();
+        for (filters, expected) in [
+            (&[][..], "s/on after"),
+            (&["@io"], "s/on s/off"),
+            (&["s/*n,x"], "s/on"),
+            (&["after:!s/off"], "s/on after"),
+            (&["+s/off", "!after"], "s/on s/off stranded"),
+            (&["!s"], ""),
+            (&["on"], ""),
+        ] {
+            let running = tree.select(filters).1.into_iter().map(|case| tree.name(case));
+            assert_eq!(Vec::from_iter(running).join(" "), expected, "{filters:?}");
+        }
+        assert_eq!(tree.filter(4, &tree.select(&[]).1), "after:!s/off");
+    }
+
+    #[test]
+    fn each_spelling_of_a_filter_is_found() {
+        let program = Program::find("false".as_ref(), Vec::new()).unwrap();
+        let words = ["-t", "a", "--run=b", "--random=1", "--run_test", "c", "--", "-t"];
+        let expected = Command {
+            filters: vec!["a", "b", "c"],
+            options: vec!["--random=1"],
+            custom: &["--", "-t"],
+        };
+        assert_eq!(Command::of(&program, &words), expected);
+    }
+}
