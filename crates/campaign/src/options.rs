@@ -8,7 +8,7 @@ use crate::predict::earlier::{Earlier, HandedOn};
 use crate::program::embedded_suppressions;
 use crate::program::input::Input;
 use crate::search::cache::{self, Cache};
-use crate::store::StoreError;
+use crate::store::{CommandLine, Remembered, RememberedTest, StoreError};
 use deadheat_confirm::{
     Client, Oracle, Outcome, Program, ProgramError, Run, RunError, Stage, StageError, StageOptions,
 };
@@ -122,6 +122,12 @@ pub struct Options {
     pub max_directed_steps: u64,
     /// The hunt is of one scenario.
     pub scenario: Option<ScenarioHunt>,
+    /// What the search of a hunt outside a suite may cost. It is then hunted like a test.
+    pub share: Option<deadheat_planner::Cost>,
+    /// What is stored with the findings, beside the options above.
+    pub command_line: CommandLine,
+    /// The test that a hunt outside a suite repeats.
+    pub test: Option<RememberedTest>,
 }
 
 /// The hunt of one scenario of a generated test.
@@ -188,6 +194,20 @@ impl Options {
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();
         blake3::hash(format!("{:?}", (version, search, running, rules, warnings)).as_bytes()).to_string()
+    }
+
+    /// What is stored with the findings of a hunt with these options.
+    pub fn remembered(&self) -> Remembered {
+        Remembered {
+            command_line: self.command_line.clone(),
+            check: self.oracle.check.clone(),
+            same_output: self.oracle.same_output,
+            no_isolation: !self.isolate,
+            memory_model: self.memory_model,
+            max_spurious: self.max_spurious,
+            switch: self.switch,
+            test: self.test.clone(),
+        }
     }
 
     /// How runs are started, with this time limit unless the user gives one.

@@ -220,10 +220,19 @@ impl<'a> Session<'a> {
             .as_mut()
             .map(Continuation::take_journal)
             .unwrap_or_default();
+        let codes = Default::default();
         let given = hunt::Given {
             journal,
             footprints: &self.footprints,
-            suite: None,
+            suite: options.share.map(|share| hunt::InSuite {
+                host: Arc::default(),
+                first: None,
+                deadline: None,
+                share: Some(share),
+                codes: &codes,
+                earlier_functions: Default::default(),
+                known: Default::default(),
+            }),
         };
         let (mut hunt, mut searched) = generated::hunt(program.clone(), options, &self.collector, given)?;
         searched
@@ -240,6 +249,10 @@ impl<'a> Session<'a> {
     fn keep_notes(&mut self, hunt: &Hunt, input: &Input) {
         let store = hunt.store.as_deref().and_then(|directory| Store::join(directory).ok());
         self.unstored.take_in(hunt, store.as_ref(), input);
+        if let Some(store) = &store {
+            // A full disk has been reported by the hunt already.
+            let _ = store.remember(&hunt.report, hunt.handed_on.input, &self.options.remembered());
+        }
         let subject = Subject::Hunt(input.program, hunt.handed_on.input);
         if store.is_some_and(|store| store.save_notes(subject, &Notes::of_hunt(&hunt.report)).is_ok()) {
             self.stored_notices.extend_from_slice(&hunt.report.notices);

@@ -1,18 +1,20 @@
 //! The answer of `deadheat verify`: whether a rebuilt program still has a finding.
 
-use crate::cause::{Group, is_same_bug};
+mod comparison;
+mod obstacle;
+
+pub use comparison::Comparison;
+pub use obstacle::{Failure, Obstacle, entered_functions, newly_hidden};
+
 use crate::completeness::Remaining;
-use crate::document::Report;
-use crate::finding::{Finding, Frame};
-use crate::frame::user_frame;
-use crate::location::synchronising_frame;
-use crate::notice::{BaselineNotice, Limit, Notice};
+use crate::finding::Finding;
+use crate::notice::Notice;
+use crate::reading::printable;
 use crate::stats::Stats;
 use crate::words::{self, count};
 use crate::{exit, verdict};
-use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
+use deadheat_model::FindingKind;
 use serde::Serialize;
-use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// What became of the finding.
@@ -25,12 +27,14 @@ pub enum Answer {
     StillThere,
     /// Its failure, or a new one, now happens in every run.
     FailsAlways,
-    /// No run showed it, but its functions have a new finding.
+    /// No run showed it, but the new build has a finding that the old one was not known to have.
     Replaced,
     /// No run showed it.
     NotReproduced,
-    /// No run showed it, but the runs of its own statements and schedule were not finished, or the program no longer ends.
+    /// No run showed it, but the runs of its own statements and schedule were not finished, or the program fails or does not end.
     Unknown,
+    /// The new build does not execute or check its test.
+    NotRun,
 }
 
 /// The result of a verification. This is also its JSON format.
@@ -52,6 +56,8 @@ pub struct Verification {
     pub hidden_by: Option<String>,
     /// Whether the answer is unknown because the old build ended by itself, and the new one does not.
     pub no_longer_ends: bool,
+    /// What prevents an answer, or how the program fails in every run.
+    pub reason: Option<Obstacle>,
     /// The statistics of the hunt in the new build, with the runs of all its rounds.
     pub stats: Stats,
     /// What limits the result.
@@ -78,6 +84,7 @@ impl Verification {
             others: Vec::new(),
             hidden_by: None,
             no_longer_ends: false,
+            reason: None,
             stats: Stats::default(),
             notices: Vec::new(),
         }
@@ -93,76 +100,17 @@ impl Verification {
         }
     }
 
-    /// Compares a hunt in the new build with the old build's findings: `entries` are those of the bug, with the one that the
-    /// user named first, and `unrelated` are the others.
-    pub fn of(entries: &[Finding], unrelated: &[Finding], runs_before: u64, report: Report) -> Verification {
-        let before = &entries[0];
-        let mut groups = report.groups();
-        groups.retain(|group| group.main().verdict > Verdict::Suspected);
-        // A timing assumption at the same check is not the bug that was to be fixed.
-        let least = before.verdict.clamp(Verdict::Timing, Verdict::Real);
-        let matching = |old: &[Finding], group: &Group<'_>, test: fn(&Finding, &Finding) -> bool| {
-            let mut proven = group.entries.iter().filter(|new| new.verdict >= least);
-            proven
-                .find(|new| old.iter().any(|old| test(old, new)))
-                .map(|new| (*new).clone())
-        };
-        let new = || {
-            groups
-                .iter()
-                .filter(|group| matching(unrelated, group, is_same_bug).is_none())
-        };
-        let same = groups.iter().find_map(|group| matching(entries, group, is_same_bug));
-        let same = same.or_else(|| new().find_map(|group| matching(entries, group, resembles)));
-        let nearby = new().find_map(|group| matching(entries, group, shares_function));
-        let fails_always = |harm: &Harm| report.notices.iter().any(|notice| is_constant_failure(notice, harm));
-        let (answer, now) = match (same, nearby) {
-            (Some(same), _) => (Answer::StillThere, Some(same)),
-            _ if entries.iter().flat_map(|entry| &entry.harm).any(fails_always) => (Answer::FailsAlways, None),
-            (None, Some(nearby)) => (Answer::Replaced, Some(nearby)),
-            (None, None) => (Answer::NotReproduced, None),
-        };
-        groups.retain(|group| now.as_ref().is_none_or(|now| !group.entries.contains(&now)));
-        let others: Vec<Finding> = groups.iter().map(|group| group.main().clone()).collect();
-
-        let by_failure_only = entries.iter().all(needs_failure_search);
-        let hiding = others
-            .iter()
-            .chain(&now)
-            .find(|other| by_failure_only && other.harm.is_some() && other.verdict != Verdict::Timing);
-        let is_cut = |notice: &Notice| matches!(notice, Notice::Limit(Limit::GroupsNotTried(_)));
-        let left_out = by_failure_only && report.notices.iter().any(is_cut);
+    /// Withdraws the answer, because it rests on runs that could not have shown a fix.
+    pub fn prevented_by(self, obstacle: Obstacle) -> Verification {
         Verification {
-            answer,
-            complete: report.stats.complete.get() && hiding.is_none() && !left_out,
-            before: before.clone(),
-            runs_before,
-            hidden_by: hiding
-                .filter(|_| answer != Answer::StillThere)
-                .map(|other| other.id.clone()),
-            no_longer_ends: false,
-            now,
-            others,
-            stats: report.stats,
-            notices: report.notices,
-        }
-    }
-
-    /// Takes into account that the old build had a run that passed. A new build that has none is not fixed, however it fails.
-    pub fn require_passing_run(&mut self) {
-        // A crash in every run only resembles the old bug, which depended on the schedule.
-        let is_crash = self.now.as_ref().is_some_and(|now| now.kind == FindingKind::Crash);
-        let has_no_other_bug = self.answer == Answer::NotReproduced || self.answer == Answer::StillThere && is_crash;
-        if has_no_other_bug && self.stats.remaining.contains(&Remaining::NoPassingRun) {
-            self.answer = Answer::FailsAlways;
-        }
-    }
-
-    /// Takes into account that the old build ended by itself. A new build that does not may hang, or may only be slower than the
-    /// time limit. Either way, its runs have not reached the checks at its end.
-    pub fn require_end(&mut self) {
-        if self.answer == Answer::NotReproduced && self.stats.remaining.contains(&Remaining::BoundedRuns) {
-            (self.answer, self.no_longer_ends) = (Answer::Unknown, true);
+            answer: if obstacle.has_run() {
+                Answer::Unknown
+            } else {
+                Answer::NotRun
+            },
+            complete: false,
+            reason: Some(obstacle),
+            ..self
         }
     }
 
@@ -170,7 +118,7 @@ impl Verification {
     pub fn status(&self, require_complete: bool) -> u8 {
         match self.answer {
             Answer::NotReproduced => exit::if_complete(exit::NOTHING, self.complete, require_complete),
-            Answer::Unknown => exit::FAILED,
+            Answer::Unknown | Answer::NotRun => exit::FAILED,
             _ => exit::FOUND,
         }
     }
@@ -200,25 +148,37 @@ impl Verification {
             count(self.stats.runs, "run"),
             if self.complete { "complete" } else { "INCOMPLETE" },
         );
-        let _ = match self.answer {
-            Answer::Unchanged => writeln!(
+        let _ = match (self.answer, &self.reason) {
+            (Answer::Unchanged, _) => writeln!(
                 text,
                 "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
             ),
-            Answer::StillThere => writeln!(text, "{id}: still there"),
-            Answer::FailsAlways => writeln!(text, "{id}: not fixed: the program now fails in every baseline run"),
-            Answer::Replaced => writeln!(text, "{id}: {missed}. But the same code has a new finding"),
-            Answer::Unknown if self.no_longer_ends => writeln!(
+            (Answer::StillThere, _) => writeln!(text, "{id}: still there"),
+            (Answer::FailsAlways, _) => writeln!(text, "{id}: not fixed: the program now fails in every baseline run"),
+            (Answer::Replaced, _) => writeln!(text, "{id}: {missed}. But the new build has a new finding"),
+            (Answer::NotReproduced, _) => writeln!(text, "{id}: {missed}\n{}", self.coverage()),
+            (Answer::NotRun, Some(reason)) => writeln!(text, "{id}: not verified: {reason}"),
+            (_, Some(reason @ Obstacle::Endless(_))) => writeln!(
                 text,
-                "{id}: unknown: the program ended before the fix, and no longer does. Look for a thread that now waits \
-                 forever; if the program is only slower, raise --budget and --timeout"
+                "{id}: unknown: {}{reason}. Look for a thread that waits forever; if the program is only slow, raise \
+                 --budget and --timeout",
+                if self.no_longer_ends {
+                    "the program ended before the fix, but now "
+                } else {
+                    ""
+                }
             ),
-            Answer::Unknown => writeln!(
+            (_, Some(reason)) => writeln!(text, "{id}: unknown: {reason}"),
+            (_, None) => writeln!(
                 text,
                 "{id}: unknown: the runs of its own statements and schedule were not finished; raise --budget and --timeout"
             ),
-            Answer::NotReproduced => writeln!(text, "{id}: {missed}\n{}", self.coverage()),
         };
+        if let Some(Obstacle::Fails(Some(failure))) = &self.reason {
+            for line in &failure.output {
+                let _ = writeln!(text, "  | {}", printable(line));
+            }
+        }
         if let Some(now) = &self.now {
             let _ = writeln!(text, "  {}: {}", now.id, words::summary(now));
             let _ = writeln!(text, "  replay: deadheat replay {store}{}", now.id);
@@ -226,11 +186,23 @@ impl Verification {
         text
     }
 
+    /// Whether the search has ended only because it has spent its price.
+    fn has_had_price(&self) -> bool {
+        let Stats { record, remaining, .. } = &self.stats;
+        let lacks_only_depth = !remaining.is_empty() && remaining.iter().all(Remaining::is_depth);
+        lacks_only_depth && record.is_some_and(|record| record.has_had_share)
+    }
+
     /// How far the search got, and how to go on if it is incomplete.
     fn coverage(&self) -> String {
         match &self.hidden_by {
             Some(other) => {
                 format!("incomplete: the search for failures stopped at {other}. Fix that, then verify again.")
+            }
+            None if self.has_had_price() => {
+                "checked: the test is long, so its search had the default budget of `deadheat test`. \
+                To search further, pass a --budget."
+                    .into()
             }
             None if self.stats.complete.get() && !self.complete => {
                 "incomplete: some locks and atomics got no directed runs. Verify with a smaller input.".into()
@@ -240,50 +212,4 @@ impl Verification {
             }),
         }
     }
-}
-
-fn is_constant_failure(notice: &Notice, old: &Harm) -> bool {
-    match notice {
-        Notice::Baseline(BaselineNotice::AllFail { harm, .. }) => harm.kind == old.kind,
-        Notice::Baseline(BaselineNotice::ExitStatus { status, .. }) => {
-            old.kind == HarmKind::ExitStatus && old.detail.rsplit(' ').next() == Some(&status.to_string())
-        }
-        _ => false,
-    }
-}
-
-/// Whether a finding is the old bug in edited code: a race on the same object, the same failure, or a deadlock there.
-fn resembles(old: &Finding, new: &Finding) -> bool {
-    let object = |finding: &Finding| {
-        let object = finding.object.as_ref()?;
-        let allocated = user_frame(&object.allocated).map(Frame::bare_function);
-        let variable = finding.member().map(String::from);
-        variable.or(allocated.map(|function| format!("{function}+{}", object.offset)))
-    };
-    let failure = |finding: &Finding| {
-        let end = finding.ended_at.as_ref().and_then(|end| user_frame(&end.stack));
-        Some((finding.harm.as_ref()?.kind, end.map(Frame::bare_function)))
-    };
-    let is_stuck = |finding: &Finding| finding.accesses.is_empty() && !finding.threads.is_empty();
-    object(old).is_some() && object(old) == object(new)
-        || failure(old).is_some() && failure(old) == failure(new) && (!is_stuck(old) || shares_function(old, new))
-}
-
-fn shares_function(old: &Finding, new: &Finding) -> bool {
-    !functions(old).is_disjoint(&functions(new))
-}
-
-/// The user's functions in which a finding's threads access, wait, misuse something or are interrupted.
-fn functions(finding: &Finding) -> BTreeSet<String> {
-    let accesses = finding
-        .accesses
-        .iter()
-        .filter_map(|access| access.user_frames().into_iter().next());
-    let waiting = finding.blocked_threads().into_iter().map(|thread| &thread.stack[..]);
-    let stacks = waiting.chain(finding.swapped_stacks());
-    let others = stacks
-        .filter_map(synchronising_frame)
-        .cloned()
-        .chain(finding.location());
-    accesses.chain(others).map(|frame| frame.bare_function()).collect()
 }

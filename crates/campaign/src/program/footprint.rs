@@ -140,6 +140,14 @@ impl Footprints {
         now.is_some_and(|(now, _)| now.hash == footprint.hash)
     }
 
+    /// Those of these symbols whose functions the runs of the stage have entered; all if that is not known.
+    pub fn entered_among(&self, stage: &Stage, mut symbols: Vec<String>) -> Vec<String> {
+        if let Some(entered) = stage.usage().and_then(|usage| self.entered(&usage)) {
+            entered.retain_among(&mut symbols);
+        }
+        symbols
+    }
+
     /// The hashes of the functions in a linked file.
     pub fn function_hashes(&self, path: &Path) -> Option<Arc<FunctionHashes>> {
         let read = || FunctionHashes::read(path, &*self.linked(path)?).map(Arc::new);

@@ -4,6 +4,7 @@ use super::{Store, StoreError, key};
 use deadheat_report::stats::Stats;
 use deadheat_report::{Notice, Report};
 use rusqlite::{Connection, OptionalExtension, params};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// What notes are about. A later run replaces those of the same subject.
@@ -15,6 +16,8 @@ pub enum Subject {
     Program(u64),
     /// The hunt with these hashes of a program and an input.
     Hunt(u64, u64),
+    /// The execution whose replay token has this hash.
+    Execution(u64),
 }
 
 impl Subject {
@@ -23,6 +26,8 @@ impl Subject {
             Subject::Suite => (0, 0),
             Subject::Program(program) => (key(program), 0),
             Subject::Hunt(program, input) => (key(program), key(input)),
+            // A merge of shards leaves out the rows with the input 0.
+            Subject::Execution(token) => (key(token), 1),
         }
     }
 }
@@ -70,24 +75,35 @@ impl Notes {
     }
 
     pub(super) fn write(&self, connection: &Connection, subject: Subject) -> rusqlite::Result<()> {
-        let ((program, input), body) = (subject.keys(), serde_json::to_string(self).unwrap_or_default());
-        let sql = "INSERT OR REPLACE INTO notes (program, input, body) VALUES (?1, ?2, ?3)";
-        connection.execute(sql, params![program, input, body]).map(drop)
+        write(connection, subject, self)
     }
+}
+
+fn write(connection: &Connection, subject: Subject, note: &impl Serialize) -> rusqlite::Result<()> {
+    let ((program, input), body) = (subject.keys(), serde_json::to_string(note).unwrap_or_default());
+    let sql = "INSERT OR REPLACE INTO notes (program, input, body) VALUES (?1, ?2, ?3)";
+    connection.execute(sql, params![program, input, body]).map(drop)
 }
 
 impl Store {
     /// Replaces the notes of a subject.
     pub fn save_notes(&self, subject: Subject, notes: &Notes) -> Result<(), StoreError> {
-        Ok(notes.write(&self.connection, subject)?)
+        self.save_note(subject, notes)
+    }
+
+    pub(super) fn save_note(&self, subject: Subject, note: &impl Serialize) -> Result<(), StoreError> {
+        Ok(write(&self.connection, subject, note)?)
     }
 
     /// The notes of a subject; empty if it has none that can be read.
     pub fn notes(&self, subject: Subject) -> Result<Notes, StoreError> {
+        Ok(self.note(subject)?.unwrap_or_default())
+    }
+
+    pub(super) fn note<T: DeserializeOwned>(&self, subject: Subject) -> Result<Option<T>, StoreError> {
         let sql = "SELECT CAST(body AS BLOB) FROM notes WHERE program = ?1 AND input = ?2";
         let mut statement = self.connection.prepare_cached(sql)?;
         let body: Option<Vec<u8>> = statement.query_row(subject.keys(), |row| row.get(0)).optional()?;
-        let notes = body.and_then(|body| serde_json::from_slice(&body).ok());
-        Ok(notes.unwrap_or_default())
+        Ok(body.and_then(|body| serde_json::from_slice(&body).ok()))
     }
 }

@@ -29,12 +29,15 @@ pub struct Verified {
     /// Whether a build with the bug had a run that passed.
     #[serde(default)]
     pub had_passing_run: bool,
-    /// Whether a build with the bug ended by itself.
+    /// Whether a fix must end by itself, as a build with the bug did or was meant to.
     #[serde(default)]
     pub had_ending_run: bool,
     /// The hash of the program whose finding was verified.
     #[serde(default)]
     pub old_program: Option<u64>,
+    /// The other findings of the build before any fix.
+    #[serde(default)]
+    pub known: Option<Vec<Finding>>,
 }
 
 impl Store {

@@ -10,6 +10,7 @@ mod doctest;
 mod framework;
 mod glib;
 mod gtest;
+mod listing;
 mod meson;
 mod qt;
 mod scripts;
@@ -126,7 +127,8 @@ impl Discovery {
         directory: &Path,
         configuration: Option<&str>,
     ) -> Result<(), DiscoveryError> {
-        for command in system.tests(directory, configuration, &mut self.found.notices)? {
+        for mut command in system.tests(directory, configuration, &mut self.found.notices)? {
+            command.note_listing(directory, configuration);
             self.add(command, Origin::BuildSystem);
         }
         Ok(())

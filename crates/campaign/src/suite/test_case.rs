@@ -42,6 +42,8 @@ pub struct Test {
     pub recorded: Option<Recorded>,
     /// The build system's test whose script has started it.
     pub script: Option<String>,
+    /// Its entry in a build system's list of tests.
+    pub listing: Option<crate::store::Listing>,
 }
 
 /// CTest's dependencies between tests. The names are unique across build directories.
@@ -91,6 +93,7 @@ impl Test {
             obstacle: None,
             recorded: None,
             script: None,
+            listing: None,
         }
     }
 

@@ -1,4 +1,4 @@
-//! `deadheat.toml`: defaults for `test` and `hunt`, and overrides for single tests.
+//! `deadheat.toml`: defaults for `test`, `hunt` and `verify`, and overrides for single tests.
 //!
 //! The command line wins over the file. In the file, the first matching override that has a key wins over later ones and
 //! over the defaults, as in cargo-nextest. The file holds no commands, so finding one never runs anything.
@@ -11,6 +11,7 @@ use clap::Args;
 use deadheat_campaign::Effort;
 use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::{Notice, Suppressions, text_file};
+use deadheat_campaign::store::{CommandLine, Configuration};
 use deadheat_campaign::suite::test_case::Test;
 use regex_lite::Regex;
 use std::path::{Path, PathBuf};
@@ -75,26 +76,59 @@ pub struct Config {
     pub fail_on: Option<deadheat_campaign::report::exit::Threshold>,
     skip: Vec<Regex>,
     overrides: Vec<Override>,
+    /// How the file was chosen.
+    choice: Configuration,
 }
 
 impl Configured {
     /// Reads the named file, or the first one found in or above `homes` and then the current directory.
     pub fn load(&self, homes: &[PathBuf], quiet: bool) -> Result<Config, Refusal> {
-        let here = std::env::current_dir().ok();
-        let directories = homes.iter().chain(&here).flat_map(|home| home.ancestors());
-        let nearest = || {
-            directories
-                .map(|directory| directory.join(FILE))
-                .find(|file| file.exists())
+        self.load_or(Configuration::Nearest(homes.into()), quiet)
+    }
+
+    /// Reads the file that the command line chooses, or else that of `otherwise`.
+    pub fn load_or(&self, otherwise: Configuration, quiet: bool) -> Result<Config, Refusal> {
+        let mut choice = match &self.config_file {
+            _ if self.no_config => Configuration::Ignored,
+            Some(file) => Configuration::File(file.clone()),
+            None => otherwise,
         };
-        let Some(file) = self.config_file.clone().or_else(nearest).filter(|_| !self.no_config) else {
-            return Ok(Config::default());
+        let file = match &mut choice {
+            Configuration::Ignored => None,
+            Configuration::File(file) => {
+                let named = file.clone();
+                *file = absolute(file);
+                Some(named)
+            }
+            Configuration::Nearest(homes) => {
+                homes.extend(std::env::current_dir().ok().filter(|here| !homes.contains(here)));
+                let directories = homes.iter().flat_map(|home| home.ancestors());
+                directories.map(|above| above.join(FILE)).find(|file| file.exists())
+            }
         };
-        let config = Config::read(&file).map_err(Refusal::Usage)?;
-        if !quiet && std::io::IsTerminal::is_terminal(&std::io::stderr()) {
+        let config = file.as_deref().map(Config::read).transpose().map_err(Refusal::Usage)?;
+        if let Some(file) = file.filter(|_| !quiet && std::io::IsTerminal::is_terminal(&std::io::stderr())) {
             anstream::eprintln!("deadheat: using {}", file.display());
         }
-        Ok(config)
+        Ok(Config {
+            choice,
+            ..config.unwrap_or_default()
+        })
+    }
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.into())
+}
+
+/// What a finding remembers of the options that a configuration file can have too.
+pub fn command_line(runs: &Runs) -> CommandLine {
+    CommandLine {
+        configuration: Configuration::default(),
+        effort: runs.effort,
+        timeout: runs.timeout,
+        suppressions: runs.suppressions.as_deref().map(absolute),
+        baseline: runs.baseline.as_deref().map(absolute),
     }
 }
 
@@ -134,6 +168,11 @@ impl Config {
 
     /// Fills in the defaults for options that the command line does not have.
     pub fn complete(&self, runs: &mut Runs, completeness: &mut Completeness) {
+        runs.command_line = Some(CommandLine {
+            configuration: self.choice.clone(),
+            effort: (runs.effort).or(completeness.require_exhaustive.then_some(Effort::Exhaustive)),
+            ..command_line(runs)
+        });
         runs.timeout = runs.timeout.or(self.defaults.timeout);
         runs.effort = runs.effort.or(self.defaults.effort);
         runs.jobs = runs.jobs.or(self.jobs);

@@ -346,6 +346,9 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         first_schedule: None,
         max_directed_steps: 0,
         scenario: None,
+        share: None,
+        command_line: (runs.command_line.clone()).unwrap_or_else(|| super::config::command_line(runs)),
+        test: None,
     })
 }
 

@@ -73,6 +73,9 @@ pub fn select(select: Select) -> ExitCode {
         may_fail: false,
         first_schedule: None,
         max_directed_steps: 0,
+        share: None,
+        command_line: Default::default(),
+        test: None,
         scenario: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {

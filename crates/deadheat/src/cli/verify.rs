@@ -1,15 +1,18 @@
 //! `verify`: whether a rebuilt program still has a stored finding.
 
-use super::arguments::groups::{Completeness, Oracles, Runs};
+mod settings;
+
+use super::arguments::groups::{Completeness, Oracles};
+use super::config::Configured;
 use super::project::Project;
 use super::refusal::Refusal;
 use super::test::cargo_targets;
 use super::{duration, output, replay};
-use clap::{Args, FromArgMatches};
-use deadheat_campaign::confirm::{Oracle, Program};
-use deadheat_campaign::options::Asked;
+use clap::Args;
+use deadheat_campaign::Store;
+use deadheat_campaign::confirm::Program;
 use deadheat_campaign::verify::{self, Target};
-use deadheat_campaign::{Extent, Options, Store};
+use settings::Prepared;
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;
@@ -26,23 +29,25 @@ Examples:
   deadheat verify F3 -- ./bank-fixed         if the new build has another path
 
 The tests are built again if `deadheat test` built them: those of cargo, or in .deadheat-build.
+The options of the finding's hunt and deadheat.toml apply, unless you give others.
 The finding's own statements and schedule are tried first, and then the new build is hunted.
 The answer is \"still there\", with a new replay, or \"not reproduced in N runs\", with how
 often it showed before and whether the search was complete. After a complete search the
 next hunt reports the finding as fixed.
 
-Exit status: 0 not reproduced, 1 still there or a new finding in the same functions,
-2 wrong usage, 3 the finding's own runs were not finished (\"unknown\"), the search failed
-or, with --require-complete, it is incomplete.";
+Exit status: 0 not reproduced; 1 still there, the new build has a new finding, or a program
+that could pass now always fails; 2 wrong usage; 3 the test was renamed, removed or skipped,
+it does not pass or end, the finding's own runs were not finished, the search failed or,
+with --require-complete, it is incomplete.";
 
 /// Arguments of `verify`.
 #[derive(Debug, Args)]
 pub struct Verify {
     /// A finding's id, such as F3
     id: String,
-    /// Maximum time, for example 30s or 5m
-    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
-    budget: Duration,
+    /// Maximum time, for example 30s or 5m. The default is 60s, or for a long test the price that `deadheat test` has
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    budget: Option<Duration>,
     /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "budget")]
     runs: Option<u32>,
@@ -58,6 +63,11 @@ pub struct Verify {
     /// A suppression file in ThreadSanitizer's format, for the program's other findings
     #[arg(long, value_name = "FILE")]
     suppressions: Option<PathBuf>,
+    /// Accept the other findings of an earlier report (--format json)
+    #[arg(long, value_name = "REPORT")]
+    baseline: Option<PathBuf>,
+    #[command(flatten)]
+    configured: Configured,
     /// Do not build the tests again
     #[arg(long)]
     no_build: bool,
@@ -98,10 +108,14 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     if arguments.store.is_none() && !directory.is_dir() {
         directory = replay::store_directory(None, None);
     }
-    let options = options(arguments, directory.clone())?;
     let store = Store::read(&directory).map_err(refusal)?;
     let target = Target::load(&store, &arguments.id).map_err(refusal)?;
     let target = target.ok_or_else(|| refusal(replay::not_recorded(&store, &arguments.id)))?;
+    let Prepared {
+        options,
+        settings,
+        completeness,
+    } = settings::prepare(arguments, &target, &store, &directory)?;
     drop(store);
     if program.is_none() && !arguments.no_build {
         match Project::of_program(target.file()) {
@@ -111,40 +125,13 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     }
 
     let file = program.as_ref().map(|program| program.file.as_path());
-    let result = verify::verify(&target, file, &options).map_err(refusal)?;
+    let result = verify::verify(&target, file, &options, &settings).map_err(refusal)?;
     let text = match arguments.format.as_str() {
         "json" => result.json(),
         _ => result.text(&output::hint(&directory)),
     };
     match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(refusal(error)),
-        _ => Ok(result.status(arguments.completeness.is_required()).into()),
+        _ => Ok(result.status(completeness.is_required()).into()),
     }
-}
-
-fn options(arguments: &Verify, store: PathBuf) -> Result<Options, Refusal> {
-    let nothing_given = Runs::augment_args(clap::Command::new("verify")).get_matches_from(["verify"]);
-    let runs = Runs {
-        runs: arguments.runs,
-        jobs: arguments.jobs,
-        seed: arguments.seed,
-        timeout: arguments.timeout,
-        suppressions: arguments.suppressions.clone(),
-        no_isolation: arguments.no_isolation,
-        store: Some(store),
-        ..Runs::from_arg_matches(&nothing_given).map_err(refusal)?
-    };
-    let asked = Asked {
-        requires_exhaustive: arguments.completeness.require_exhaustive,
-        ..super::hunting::asked(&runs, Some(arguments.budget))
-    };
-    Ok(Options {
-        effort: asked.effort(),
-        requires_exhaustive: asked.requires_exhaustive,
-        oracle: Oracle {
-            check: arguments.oracles.check.clone(),
-            same_output: arguments.oracles.expect_output.is_some(),
-        },
-        ..super::hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
-    })
 }

@@ -1,7 +1,7 @@
 //! `verify` tells a real fix from a wrong one.
 
 use super::expect;
-use crate::programs::Place;
+use crate::programs::{Place, text};
 
 const HEAD: &str = "#include <assert.h>\n#include <pthread.h>\n\
     #define LOCK(m) pthread_mutex_lock(&m)\n#define UNLOCK(m) pthread_mutex_unlock(&m)\n\
@@ -141,17 +141,161 @@ fn a_wrong_fix_does_not_change_what_the_next_is_compared_with() {
 }
 
 #[test]
-fn a_fix_is_not_blamed_for_a_failure_that_the_program_always_had() {
+fn a_program_that_never_passes_has_no_answer() {
     let place = Place::new("verify-always-failed");
     let locked = "LOCK(a); total = 1; UNLOCK(a);";
     build(&place, "total = 1;", "total = 2;", "return 2;");
     hunt(&place, "data race");
     build(&place, locked, locked, "return 2;");
-    let answer = expect(&place, 0, &format!("verify F1 {EFFORT}"));
-    assert!(
-        answer.contains("F1: not reproduced in ") && answer.contains("INCOMPLETE"),
-        "{answer}"
+    expect_answer(&place, 3, "F1: unknown: no run of the program passes (exit status 2)");
+    build(&place, locked, locked, "assert(!total);");
+    expect_answer(&place, 3, "F1: unknown: no run of the program passes (failed assertion");
+}
+
+const LOCKED: &str = "LOCK(a); total = 1; UNLOCK(a);";
+const FORWARD: &str = "LOCK(a); LOCK(b); UNLOCK(b); UNLOCK(a);";
+const BACKWARD: &str = "LOCK(b); LOCK(a); UNLOCK(a); UNLOCK(b);";
+
+#[track_caller]
+fn expect_answer(place: &Place, status: i32, words: &str) {
+    let answer = expect(place, status, &format!("verify F1 {EFFORT}"));
+    assert!(answer.contains(words), "{answer}");
+}
+
+#[test]
+fn a_known_deadlock_explains_that_no_run_passes() {
+    let place = Place::new("verify-explained");
+    let stuck = "LOCK(b); LOCK(b);";
+    build(&place, "total = 1;", "total = 2;", stuck);
+    let report = hunt(&place, "data race");
+    let race = report.lines().find(|line| line.contains(" data race on")).unwrap();
+    let verify = format!("verify {} {EFFORT}", race.split(' ').next().unwrap());
+    build(&place, LOCKED, LOCKED, stuck);
+    assert!(expect(&place, 0, &verify).contains("other finding"));
+    build(&place, LOCKED, LOCKED, NEVER_ENDS);
+    let answer = expect(&place, 3, &format!("{verify} --timeout 1"));
+    assert!(answer.contains("unknown: the program does not end"), "{answer}");
+}
+
+#[test]
+fn a_fix_must_not_add_a_deadlock_in_another_function() {
+    let place = Place::new("verify-adds-deadlock");
+    let build = |flag| place.build_with("cc", "subject.c", include_str!("bank.c"), &["-O1", flag]);
+    build("-UFIXED");
+    expect(&place, 1, "test -j1 ./subject");
+    build("-DFIXED");
+    expect_answer(&place, 1, "But the new build has a new finding");
+}
+
+#[test]
+fn what_a_wrong_fix_added_is_new_until_it_is_accepted() {
+    let place = Place::new("verify-accepted");
+    build(&place, "total = 1;", "total = 2;", "");
+    expect(
+        &place,
+        1,
+        &format!("hunt {EFFORT} --format json -o race.json ./subject"),
     );
+    build(
+        &place,
+        &format!("total = 1; {FORWARD}"),
+        &format!("total = 2; {BACKWARD}"),
+        "",
+    );
+    place.write("deadheat.toml", "baseline = 'race.json'");
+    expect_still_there(&place);
+    build(
+        &place,
+        &format!("{LOCKED} {FORWARD}"),
+        &format!("{LOCKED} {BACKWARD}"),
+        "",
+    );
+    expect_answer(&place, 1, "new finding");
+
+    place.write("deadheat.toml", "suppressions = 'rules'");
+    place.write("rules", "deadlock:first");
+    expect_answer(&place, 0, "not reproduced");
+    expect(&place, 1, &format!("verify F1 {EFFORT} --no-config"));
+    place.write("rules", "deadlock:first\nrace:total");
+    expect_answer(&place, 3, "F1: not verified: the suppression race:total");
+    expect(
+        &place,
+        1,
+        &format!("hunt {EFFORT} --no-config --format json -o known.json ./subject"),
+    );
+    expect(
+        &place,
+        0,
+        &format!("verify F1 {EFFORT} --no-config --baseline known.json"),
+    );
+}
+
+#[test]
+fn a_program_that_leaves_out_the_racing_code_is_not_fixed() {
+    let place = Place::new("verify-left-out");
+    build(&place, "total = 1;", "total = 2;", "");
+    hunt(&place, "data race");
+    let source = std::fs::read_to_string(place.join("subject.c")).unwrap();
+    for (old, new, reason) in [
+        ("pthread_t x, y;", "return 77; pthread_t x, y;", "skips itself"),
+        (
+            "pthread_t x, y;",
+            "if (!total) return 0; pthread_t x, y;",
+            "no longer calls",
+        ),
+        (
+            "static void *",
+            "__attribute__((no_sanitize(\"thread\"))) static void *",
+            "no_sanitize",
+        ),
+    ] {
+        place.build("subject", &source.replace(old, new));
+        expect_answer(&place, 3, reason);
+    }
+}
+
+#[test]
+fn a_check_is_remembered_only_for_the_user_who_gave_it() {
+    let place = Place::new("verify-check");
+    let run = |user: &str, arguments: &[&str]| {
+        let mut tool = place.tool(&[&arguments[..1], &["--runs=4", "-j1"], &arguments[1..]].concat());
+        let output = tool.env("DEADHEAT_CACHE", place.join(user)).output().unwrap();
+        (output.status.code().unwrap(), text(&output))
+    };
+    let split = "LOCK(a); int old = total; UNLOCK(a); LOCK(a); total = old + 1; UNLOCK(a);";
+    let (whole, print) = ("LOCK(a); total++; UNLOCK(a);", "__builtin_printf(\"%d\\n\", total);");
+    build(&place, split, split, print);
+    assert_eq!(run("own", &["hunt", "--check=grep -q 2", "./subject"]).0, 1);
+    build(&place, whole, split, print);
+    let (status, answer) = run("other", &["verify", "F1"]);
+    assert!(status == 3 && answer.contains("--check 'grep -q 2'"), "{answer}");
+    let (status, answer) = run("own", &["verify", "F1"]);
+    assert!(status == 1 && answer.contains("F1: still there"), "{answer}");
+    build(&place, whole, whole, print);
+    assert_eq!(run("own", &["verify", "F1"]).0, 0);
+}
+
+#[test]
+fn the_other_options_of_the_hunt_are_remembered() {
+    let place = Place::new("verify-options");
+    let split = "LOCK(a); int old = total; UNLOCK(a); LOCK(a); total = old + 1; UNLOCK(a);";
+    let (whole, print) = ("LOCK(a); total++; UNLOCK(a);", "__builtin_printf(\"%d\\n\", total);");
+    build(&place, split, split, print);
+    place.write("rules", "deadlock:first");
+    expect(
+        &place,
+        1,
+        &format!("hunt {EFFORT} --expect-output same --suppressions rules ./subject"),
+    );
+    build(&place, whole, split, print);
+    expect_answer(&place, 1, "F1: still there");
+    build(
+        &place,
+        &format!("{whole} {FORWARD}"),
+        &format!("{whole} {BACKWARD}"),
+        print,
+    );
+    expect_answer(&place, 0, "not reproduced");
 }
 
 #[test]

@@ -18,3 +18,4 @@ mod shop;
 mod slurm;
 mod small;
 mod unchecked;
+mod verified;

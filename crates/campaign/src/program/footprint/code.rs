@@ -44,6 +44,12 @@ impl Functions {
         })
     }
 
+    /// Keeps the symbols of these functions.
+    pub(super) fn retain_among(&self, symbols: &mut Vec<String>) {
+        let buckets: FxHashSet<Bucket> = self.buckets().collect();
+        symbols.retain(|symbol| buckets.contains(&bucket(linked_file::key(symbol.as_bytes()))));
+    }
+
     pub(super) fn union(&self, other: &Functions) -> Functions {
         Functions::of_buckets(self.buckets().chain(other.buckets()).collect())
     }

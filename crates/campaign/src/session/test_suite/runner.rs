@@ -221,6 +221,13 @@ impl<'a> Runner<'a> {
             if is_final {
                 examination.first = None;
                 self.recorder.record(&examination);
+                if let Some(hunt) = &examination.hunt {
+                    let mut how = self.session.options.remembered();
+                    let had_price = settings.is_some_and(|own| own.budget.is_none());
+                    how.test = Some(test.remembered(&examination.result, had_price));
+                    // The recorder reports a store that cannot be written.
+                    let _ = self.recorder.store().remember(&hunt.report, hunt.handed_on.input, &how);
+                }
             }
             let spent = if settings.is_some_and(|own| own.budget.is_none()) {
                 examination.spent

@@ -195,7 +195,9 @@ impl Tree {
         let mut needed = BTreeSet::new();
         self.enable(&mut needed, vec![case]);
         let unwanted = needed.difference(running).filter(|other| **other != case);
-        unwanted.fold(self.name(case), |filter, other| format!("{filter}:!{}", self.name(*other)))
+        unwanted.fold(self.name(case), |filter, other| {
+            format!("{filter}:!{}", self.name(*other))
+        })
     }
 }
 
@@ -234,7 +236,11 @@ pub(super) fn executed(output: &str) -> Option<Executed> {
     let is_count = |line: &&str| line.contains(" test case out of ") || line.contains(" test cases out of ");
     let counts: Vec<&str> = output.lines().filter(is_count).collect();
     let are_skipped = counts.iter().all(|line| line.ends_with(" skipped"));
-    (!counts.is_empty()).then_some(if are_skipped { Executed::Skipped } else { Executed::Cases })
+    (!counts.is_empty()).then_some(if are_skipped {
+        Executed::Skipped
+    } else {
+        Executed::Cases
+    })
 }
 
 #[cfg(test)]

@@ -101,7 +101,8 @@ impl Cases {
 }
 
 impl Framework {
-    pub(in crate::suite) fn of(file: &Path) -> Option<Framework> {
+    /// The framework that an executable uses.
+    pub fn of(file: &Path) -> Option<Framework> {
         let bytes = deadheat_confirm::run::mapped::map(file).ok()?;
         let elf = object::File::parse(&*bytes).ok()?;
         let section = |name| Some(String::from_utf8_lossy(elf.section_by_name(name)?.data().ok()?));

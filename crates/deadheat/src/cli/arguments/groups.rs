@@ -208,6 +208,9 @@ pub struct Runs {
     /// Search from scratch: neither continue unfinished searches nor skip unchanged tests
     #[arg(long, help_heading = "Search")]
     pub no_reuse: bool,
+    /// What the command line had, once a configuration file has added its defaults.
+    #[arg(skip)]
+    pub command_line: Option<deadheat_campaign::store::CommandLine>,
 }
 
 /// Programs that serve, and programs of several processes.

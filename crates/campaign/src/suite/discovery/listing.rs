@@ -1,0 +1,47 @@
+//! What identifies a test after its suite has ended, and how it is found again in the list of its build system.
+
+use super::{BuildSystem, DiscoveryError, ctest, meson};
+use crate::store::{Listing, RememberedTest};
+use crate::suite::test_case::Test;
+use deadheat_report::test_result::{Reason, TestResult};
+use std::path::Path;
+
+impl Test {
+    /// Records that a build directory lists this command under its present name.
+    pub(super) fn note_listing(&mut self, directory: &Path, configuration: Option<&str>) {
+        self.listing = Some(Listing {
+            directory: directory.into(),
+            configuration: configuration.map(String::from),
+            name: self.name.clone(),
+        });
+    }
+
+    /// What is stored with its findings.
+    pub fn remembered(&self, result: &TestResult, had_price: bool) -> RememberedTest {
+        RememberedTest {
+            name: self.name.clone(),
+            group: self.group.clone(),
+            labels: self.labels.clone(),
+            script: self.script.clone(),
+            listing: self.listing.clone(),
+            had_price,
+            skipped_in_part: result.reason == Some(Reason::SkipsInPart),
+            seconds: result.seconds,
+        }
+    }
+}
+
+impl Listing {
+    /// The test as its build system describes it now, before it is split into cases; none if it is no longer listed.
+    pub fn look_up(&self, system: BuildSystem) -> Result<Option<Test>, DiscoveryError> {
+        let directory = self.directory.clone();
+        let commands = match system {
+            BuildSystem::CMake => ctest::commands(&directory, self.configuration.as_deref()),
+            BuildSystem::Meson => meson::commands(&directory, &mut Vec::new()),
+        };
+        let commands = commands.map_err(|why| DiscoveryError { directory, why })?;
+        let named = commands.into_iter().filter(|command| command.name == self.name);
+        // CTest allows one name in several directories.
+        Ok(named.min_by_key(|command| command.obstacle.is_some()))
+    }
+}

@@ -1,0 +1,255 @@
+//! The hunts of a verification.
+//!
+//! The finding's own runs come first: its schedule, and directed runs at the statements of a race in the new build. Without
+//! them there is no answer. A schedule carries over only roughly, and a wrong fix often only moves a bug, so a whole hunt follows. A
+//! failure that nothing predicts gets the full search whatever a run costs, with further seeds until the runs are several
+//! times as many as found it. A long test has no complete search, so it gets the price that it would have in a suite of its own.
+
+use super::default_run::DefaultRun;
+use super::{Target, VerifyError};
+use crate::options::{Extent, Options};
+use crate::session::Session;
+use crate::store::Execution;
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::{Baseline, Program, replay};
+use deadheat_planner::{Cost, Scope, price};
+use deadheat_report::Notice;
+use deadheat_report::verification::{Answer, Comparison, Verification, needs_failure_search};
+use std::time::{Duration, Instant};
+
+/// A failure gets this many times the runs that the old build had, in at most [`MAX_ROUNDS`] hunts, or this many times the price.
+const RUN_FACTOR: u64 = 3;
+const MAX_ROUNDS: u64 = 8;
+/// The own runs of a race may be this many times as long as its proof, or as a run that counts as long.
+const STEP_FACTOR: u64 = 4;
+/// The most scheduling points of a directed run at a race. Such a run switches threads at random, which takes several times as long
+/// as detection. So the later parts of a stress test are left to the hunt, whose detection covers all of it.
+const MAX_DIRECTED_STEPS: u64 = 1 << 20;
+/// The scheduling points that all directed runs of a long test may have together. Each racing pair gets at least one run.
+const ALL_DIRECTED_STEPS: u64 = 2 * MAX_DIRECTED_STEPS;
+
+/// The hunts in one new build.
+pub(super) struct Rounds<'a> {
+    pub target: &'a Target,
+    pub program: &'a Program,
+    pub options: &'a Options,
+    pub comparison: Comparison<'a>,
+    pub default_run: Option<&'a DefaultRun>,
+    /// Whether a long test has a price in place of the budget.
+    pub has_price: bool,
+    /// When the budget began.
+    pub begun: Instant,
+}
+
+/// What the hunts have shown.
+pub(super) struct Searched {
+    pub result: Verification,
+    /// Whether a directed run has executed the statements of the race.
+    pub has_reached_race: bool,
+}
+
+impl Rounds<'_> {
+    pub fn run(&self) -> Result<Searched, VerifyError> {
+        let aims = self.target.aims(self.program);
+        let has_aims = !aims.is_empty();
+        let mut own = self.own_runs(aims)?;
+        let has_reached = |own: &Verification| own.answer != Answer::Unknown && !is_unreached(own);
+        let has_reached_race = has_aims && own.as_ref().is_some_and(has_reached);
+        // Runs that have covered only the beginning do not show that the statements are never executed.
+        own.iter_mut()
+            .filter(|_| self.is_very_long())
+            .for_each(|own| own.notices.retain(|notice| *notice != Notice::StatementsNotReached));
+        Ok(Searched {
+            has_reached_race,
+            result: match own {
+                // The rest of a long test's hunt would mostly find consequences of the same bug.
+                Some(own) if own.answer == Answer::StillThere && self.share().is_some() => own,
+                own => self.further_seeds(self.whole_hunt(own)?)?,
+            },
+        })
+    }
+
+    fn by_failure_only(&self) -> bool {
+        self.target.entries.iter().all(needs_failure_search)
+    }
+
+    /// What the search of a long test may cost.
+    fn share(&self) -> Option<Cost> {
+        let run = self
+            .default_run
+            .filter(|run| self.has_price && run.stopped_after().is_none())?;
+        let first = price::FirstRun {
+            counts: run.counts(),
+            skipped: run.repeated_steps(),
+            ..price::FirstRun::default()
+        };
+        let factor = if self.by_failure_only() { RUN_FACTOR } else { 1 };
+        let share = first.own_share().saturating_add(price::SUITE_POOL);
+        (first.counts.steps >= Scope::LONG_STEPS).then_some(share.saturating_mul(factor))
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        let budget = self.options.budget.filter(|_| self.share().is_none());
+        budget.map(|budget| budget.saturating_sub(self.begun.elapsed()))
+    }
+
+    fn unknown(&self) -> Verification {
+        Verification::unknown(&self.target.entries[0], self.target.runs)
+    }
+
+    /// For a race, the scheduling points after which its own runs end: well after those of its proof. After a fix, directed
+    /// runs pause threads in vain, and all of a stress test could take hours.
+    fn bound(&self) -> Option<u64> {
+        let switches = self.target.execution.iter().flat_map(|execution| &execution.switches);
+        let steps = switches.map(|switch| switch.step).fold(Scope::LONG_STEPS, u64::max);
+        let is_affordable = |steps: &u64| *steps <= MAX_DIRECTED_STEPS || !self.is_very_long();
+        let bound = Some(steps.saturating_mul(STEP_FACTOR)).filter(is_affordable);
+        (self.target.entries[0].accesses.len() == 2).then_some(bound.unwrap_or(Scope::LONG_STEPS * STEP_FACTOR))
+    }
+
+    fn is_very_long(&self) -> bool {
+        self.default_run
+            .is_some_and(|run| run.counts().steps > MAX_DIRECTED_STEPS)
+    }
+
+    /// The number of directed runs at each of these racing pairs, if the test is too long for the usual number.
+    fn affordable_tries(&self, bound: Option<u64>, pairs: usize) -> Option<u32> {
+        let steps = self.default_run?.counts().steps.min(bound.unwrap_or(u64::MAX));
+        let tries = (ALL_DIRECTED_STEPS / (steps * pairs as u64).max(1)).max(1) as u32;
+        let is_long = self.share().is_some() || self.is_very_long();
+        (is_long && tries < Rules::new(self.options.seed).tries && self.options.runs.is_none()).then_some(tries)
+    }
+
+    /// Makes the finding's own runs. The answer is unknown unless all are finished. There is none for a
+    /// finding of a generated test, whose scenario is the first of the hunt.
+    fn own_runs(&self, aims: Vec<deadheat_report::Finding>) -> Result<Option<Verification>, VerifyError> {
+        if self.options.first_scenario.is_some() {
+            return Ok(None);
+        }
+        let schedule = |execution: &Execution| match execution.switches.is_empty() {
+            true => execution.plan.clone(),
+            false => replay::schedule_plan(&execution.plan, &execution.switches),
+        };
+        let options = Options {
+            extent: Extent::Confirm(Vec::new()),
+            warnings: aims.into(),
+            first_schedule: Some(self.target.execution.as_ref().map_or_else(Baseline::plan, schedule)),
+            ..self.options.clone()
+        };
+        let within = |bound: Option<u64>| {
+            self.finished_round(&Options {
+                max_directed_steps: bound.unwrap_or(0),
+                tries: self.affordable_tries(bound, options.warnings.len()),
+                budget: self.time_left(),
+                ..options.clone()
+            })
+        };
+        let own = within(self.bound())?;
+        let steps = self.default_run.map_or(u64::MAX, |run| run.counts().steps);
+        // Statements that come later than the bound get whole runs.
+        match self.bound().is_some_and(|bound| bound < steps) && is_unreached(&own) && !self.is_very_long() {
+            true => within(None).map(Some),
+            false => Ok(Some(own)),
+        }
+    }
+
+    /// Makes one hunt. Unless it shows the finding, the answer is unknown if any run was stopped.
+    fn finished_round(&self, options: &Options) -> Result<Verification, VerifyError> {
+        let is_finished = |own: &Verification| own.stats.stopped.is_none() && own.stats.inconclusive == 0;
+        Ok(match self.round(options) {
+            Ok(own) if is_finished(&own) || own.answer != Answer::NotReproduced => own,
+            Err(error) if !error.is_lack_of_time() => return Err(error),
+            _ => self.unknown(),
+        })
+    }
+
+    fn search_options(&self) -> Options {
+        let is_lifted = self.by_failure_only() && self.options.runs.is_none() && self.share().is_none();
+        Options {
+            budget: self.time_left(),
+            share: self.share(),
+            // A number of tries lifts the limits that the price of a run sets.
+            tries: is_lifted.then(|| Rules::new(self.options.seed).tries),
+            ..self.options.clone()
+        }
+    }
+
+    /// Makes the hunt that follows the `own` runs, and joins their results.
+    fn whole_hunt(&self, own: Option<Verification>) -> Result<Verification, VerifyError> {
+        Ok(match (self.round(&self.search_options()), own) {
+            (Ok(mut result), Some(own)) => {
+                result.stats.runs += own.stats.runs;
+                result
+                    .notices
+                    .extend(is_unreached(&own).then_some(Notice::StatementsNotReached));
+                let lacks_detection =
+                    self.is_very_long() && !result.stats.record.is_some_and(|record| record.has_ended);
+                if (own.answer == Answer::Unknown || lacks_detection) && result.answer == Answer::NotReproduced {
+                    (result.answer, result.complete) = (Answer::Unknown, false);
+                }
+                result
+            }
+            (Ok(result), None)
+                if result.answer == Answer::NotReproduced
+                    && result.stats.scenarios.is_none_or(|all| all.tried == 0) =>
+            {
+                self.unknown()
+            }
+            (Err(error), own) if error.is_lack_of_time() => {
+                // Runs that were bounded need the hunt's detection for the rest of the program.
+                let suffices = |own: &Verification| own.answer != Answer::NotReproduced || self.bound().is_none();
+                own.filter(suffices).unwrap_or_else(|| self.unknown())
+            }
+            (result, _) => result?,
+        })
+    }
+
+    /// Repeats the search for a failure with other seeds.
+    fn further_seeds(&self, mut result: Verification) -> Result<Verification, VerifyError> {
+        for number in 1..MAX_ROUNDS {
+            let left = self.time_left().filter(|_| self.options.runs.is_none());
+            let has_time = left.is_some_and(|left| left.as_secs_f64() > result.stats.seconds);
+            let wants_more = self.by_failure_only() && result.stats.runs < RUN_FACTOR * self.target.runs;
+            if !(wants_more && has_time && result.complete && result.answer == Answer::NotReproduced) {
+                break;
+            }
+            let next = self.round(&Options {
+                seed: self.options.seed.wrapping_add(number << 32),
+                ..self.search_options()
+            })?;
+            let runs = result.stats.runs + next.stats.runs;
+            if next.answer != Answer::NotReproduced || next.hidden_by.is_some() {
+                result = next;
+            }
+            result.stats.runs = runs;
+        }
+        Ok(result)
+    }
+
+    /// Makes one hunt, and compares its findings with the target.
+    fn round(&self, options: &Options) -> Result<Verification, VerifyError> {
+        let mut hunt = Session::start(options).run_one(self.program.clone())?;
+        hunt.report.notices.retain_mut(|notice| match notice {
+            Notice::StaticWarnings(aimed)
+                if aimed.unreached > 0 && aimed.tried + aimed.predicted + aimed.proven == 0 =>
+            {
+                *notice = Notice::StatementsNotReached;
+                true
+            }
+            Notice::StaticWarnings(_) | Notice::Fixed { .. } => false,
+            Notice::UnusedSuppression(_) | Notice::MoreUnusedSuppressions(_) => false,
+            _ => true,
+        });
+        let result = self.comparison.with(hunt.report);
+        match hunt.trouble {
+            _ if result.answer != Answer::NotReproduced => Ok(result),
+            Some(trouble) => Err(VerifyError::Trouble(trouble)),
+            None if hunt.interrupted => Err(VerifyError::Interrupted),
+            None => Ok(result),
+        }
+    }
+}
+
+fn is_unreached(own: &Verification) -> bool {
+    own.notices.contains(&Notice::StatementsNotReached)
+}

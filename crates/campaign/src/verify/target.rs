@@ -1,0 +1,173 @@
+//! The finding to verify, and what the store knows of the build that had it.
+
+use crate::options::Options;
+use crate::program::input::{Input, hash_file};
+use crate::store::replay::pair_shown;
+use crate::store::{Execution, Remembered, RememberedTest, Store, StoreError, Subject, Verified};
+use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
+use deadheat_model::{FindingKind, Verdict};
+use deadheat_report::{Finding, Notice, Remaining, cause};
+use std::collections::HashSet;
+use std::path::Path;
+
+/// A stored finding to verify.
+#[derive(Debug)]
+pub struct Target {
+    /// The entries of the bug, with the one that the user named first.
+    pub(super) entries: Vec<Finding>,
+    /// The other findings of the build before any fix.
+    pub(super) known: Vec<Finding>,
+    /// The program and its input.
+    pub input: Input,
+    /// The options of its hunt, if they are stored.
+    pub remembered: Option<Remembered>,
+    /// Its test, if a suite has shown it.
+    pub test: Option<RememberedTest>,
+    pub(super) execution: Option<Execution>,
+    /// The runs that hunts made in that build.
+    pub(super) runs: u64,
+    /// The notices of the last of those hunts.
+    pub(super) notices: Vec<Notice>,
+    /// Whether one of its runs is known to have passed.
+    pub(super) had_passing_run: bool,
+    /// Whether the new build must end by itself. Only a program that is no test, and is known to have run forever, need not.
+    pub(super) must_end: bool,
+}
+
+impl Target {
+    /// The real finding with this id, in the latest build that showed it. A wrong fix can leave a plain crash under the same id.
+    /// That says less about the bug, so with the same input, the build that was verified before takes its place.
+    pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
+        let mut verified = store.verified().into_iter();
+        let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
+        let latest = store.shown(id, None)?.zip(store.execution(id, None)?);
+        let build = verified
+            .as_ref()
+            .zip(latest)
+            .and_then(|(verified, (finding, execution))| {
+                let has_become_crash =
+                    finding.kind == FindingKind::Crash && verified.entries[0].kind != FindingKind::Crash;
+                verified
+                    .old_program
+                    .filter(|_| has_become_crash && execution.input == verified.input.1)
+            });
+        let execution = store.execution(id, build)?;
+        let (mut entries, (program, hash)) = match (&execution, store.shown(id, build)?, &verified) {
+            (Some(execution), Some(finding), _) => (vec![finding], (execution.program, execution.input)),
+            (.., Some(verified)) => (verified.entries.clone(), verified.input),
+            _ => return Ok(None),
+        };
+        let Some(input) = store.input(program, hash)? else {
+            return Ok(None);
+        };
+        let mut known = proven(store, program, hash)?;
+        if let Some(named) = known.iter().position(|finding| finding.id == entries[0].id) {
+            entries = vec![known.remove(named)];
+            let cause = entries[0].cause.clone();
+            entries.extend(known.extract_if(.., |finding| finding.cause == cause));
+        }
+        for other in store.inputs()? {
+            if other.program == input.program && other.hash() != hash {
+                known.extend(proven(store, program, other.hash())?);
+            }
+        }
+        let mut seen: HashSet<String> = entries.iter().map(|entry| entry.fingerprint.clone()).collect();
+        known.retain(|finding| seen.insert(finding.fingerprint.clone()));
+        // What a wrong fix has added is still new when the next fix is verified.
+        if let Some(earlier) = verified.as_ref().and_then(|verified| verified.known.as_ref()) {
+            let is_of_wrong_fix = verified
+                .as_ref()
+                .is_some_and(|verified| verified.input == (input.program, hash));
+            if is_of_wrong_fix {
+                known.clone_from(earlier);
+            }
+        }
+        let remembered = store.remembered(&entries[0])?;
+        let test = match &remembered {
+            Some(remembered) => remembered.test.clone(),
+            None => stored_test(store, &input)?,
+        };
+        // A verification replaces these notes if only a library was rebuilt, so it keeps what they said.
+        let notes = store.notes(Subject::Hunt(input.program, hash))?;
+        let was_noted = |fact: fn(&Verified) -> bool| verified.as_ref().is_some_and(fact);
+        let lacked = |what| notes.stats.remaining.contains(&what);
+        Ok(Some(Target {
+            had_passing_run: was_noted(|verified| verified.had_passing_run)
+                || notes.stats.schedules > 0 && !lacked(Remaining::NoPassingRun),
+            must_end: was_noted(|verified| verified.had_ending_run)
+                || test.is_some()
+                || !lacked(Remaining::BoundedRuns),
+            runs: store.spent(program, hash)?.0,
+            notices: notes.notices,
+            entries,
+            known,
+            input,
+            remembered,
+            test,
+            execution,
+        }))
+    }
+
+    /// The executable that showed it.
+    pub fn file(&self) -> &Path {
+        Path::new(<std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(
+            &self.input.file,
+        ))
+    }
+
+    /// The number of threads that its recorded run has started, at least.
+    pub(super) fn started_threads(&self) -> usize {
+        let switches = self.execution.iter().flat_map(|execution| &execution.switches);
+        let started = switches.filter(|switch| switch.to.0 != 0);
+        HashSet::<_>::from_iter(started.map(|switch| (switch.process, switch.to))).len()
+    }
+
+    /// Whether the recorded run still shows the finding. With an unchanged executable, the fix may be in a library.
+    pub(super) fn still_repeats(&self, program: &Program, options: &Options) -> bool {
+        let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
+        let Some(execution) = self.execution.as_ref().filter(|_| is_same_file) else {
+            return false;
+        };
+        let options = StageOptions {
+            oracle: Default::default(),
+            ..options.stage(StageOptions::default().limit)
+        };
+        let run = Stage::new(program.clone(), options)
+            .ok()
+            .and_then(|stage| stage.executor().repeat(&execution.plan).ok());
+        let (Some(run), finding) = (run, &self.entries[0]) else {
+            return false;
+        };
+        let kind = |harm: &deadheat_model::Harm| harm.kind;
+        let shows = match &finding.misuse {
+            Some(misuse) => run.records.misuses.iter().any(|seen| seen.kind == misuse.kind),
+            None if finding.accesses.is_empty() => {
+                Outcome::of(&run).as_harm().as_ref().map(kind) == finding.harm.as_ref().map(kind)
+            }
+            None => pair_shown(execution, &run) || !run.records.unordered.is_empty(),
+        };
+        shows && (finding.varies || run.records.schedule_hash() == Some(execution.schedule_hash))
+    }
+}
+
+/// The proven findings of a build with an input, with their causes.
+fn proven(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
+    let mut findings = store.findings(program, input)?;
+    findings.retain(|finding| finding.verdict > Verdict::Suspected);
+    cause::assign(&mut findings);
+    Ok(findings)
+}
+
+/// The test with this input, for a finding whose options are not stored.
+fn stored_test(store: &Store, input: &Input) -> Result<Option<RememberedTest>, StoreError> {
+    let (mut tests, file) = (store.tests()?.into_iter(), input.program().file);
+    let test = tests.find(|test| test.input == Some(input.hash()) && test.file() == file);
+    Ok(test.map(|test| RememberedTest {
+        name: test.result.name,
+        group: test.result.group,
+        labels: test.result.labels,
+        had_price: test.result.share_spent,
+        seconds: test.result.seconds,
+        ..RememberedTest::default()
+    }))
+}

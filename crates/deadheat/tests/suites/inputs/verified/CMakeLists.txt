@@ -1,0 +1,7 @@
+cmake_minimum_required(VERSION 3.16)
+project(count C)
+enable_testing()
+add_executable(count count.c)
+target_compile_options(count PRIVATE -g)
+add_test(NAME adds COMMAND count)
+set_tests_properties(adds PROPERTIES LABELS small)
