@@ -207,6 +207,7 @@ impl Options {
             max_spurious: self.max_spurious,
             switch: self.switch,
             test: self.test.clone(),
+            threads: 0,
         }
     }
 

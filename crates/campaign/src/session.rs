@@ -251,7 +251,7 @@ impl<'a> Session<'a> {
         self.unstored.take_in(hunt, store.as_ref(), input);
         if let Some(store) = &store {
             // A full disk has been reported by the hunt already.
-            let _ = store.remember(&hunt.report, hunt.handed_on.input, &self.options.remembered());
+            let _ = store.remember(&hunt.report, &hunt.handed_on, self.options.remembered());
         }
         let subject = Subject::Hunt(input.program, hunt.handed_on.input);
         if store.is_some_and(|store| store.save_notes(subject, &Notes::of_hunt(&hunt.report)).is_ok()) {

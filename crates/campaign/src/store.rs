@@ -27,7 +27,7 @@ pub use measurements::MeasuredInput;
 pub use notes::{Notes, Subject};
 pub use remembered::{CommandLine, Configuration, Listing, Privilege, Remembered, RememberedTest};
 pub use test_results::{StoredTest, concurrency_of, named_tests, supersede_tests};
-pub use verified::Verified;
+pub use verified::{Unfixed, Verified};
 
 use crate::predict::candidate::{Candidate, Suspicion};
 use crate::predict::waiting_cycle::{StoredCycle, WaitingCycle};

@@ -134,7 +134,7 @@ pub fn verify(
         options: &options,
         comparison: Comparison {
             entries: &target.entries,
-            known: &target.known,
+            known: &target.unfixed.findings,
             baselines: &settings.baselines,
             fails_on: options.fails_on.clamp(Verdict::Timing, Verdict::Real),
             runs_before: target.runs,
@@ -195,7 +195,7 @@ fn recorded(rounds: &Rounds<'_>) -> Result<Verification, VerifyError> {
         had_passing_run: target.had_passing_run,
         had_ending_run: target.must_end,
         old_program: Some(target.input.program),
-        known: Some(target.known.clone()),
+        unfixed: Some(target.unfixed.clone()),
     };
     let record = |verified: &Verified, stale: &[&str]| {
         let store = Store::open(&options.store_directory(rounds.program))?;
@@ -232,7 +232,7 @@ fn judged(rounds: &Rounds<'_>) -> Result<Verification, VerifyError> {
     if result.answer != Answer::NotReproduced || has_reached_race {
         return Ok(result);
     }
-    let hidden = verification::newly_hidden(&target.entries[0], &target.notices, &result.notices);
+    let hidden = verification::newly_hidden(&target.entries[0], &target.unfixed.notices, &result.notices);
     Ok(match hidden.or_else(|| rounds.default_run?.missed_code(target)) {
         Some(obstacle) => result.prevented_by(obstacle),
         None => result,

@@ -43,6 +43,8 @@ impl Earlier {
 /// What a hunt came to beside its report.
 #[derive(Clone, Debug, Default)]
 pub struct HandedOn {
+    /// The threads that the program starts under the default schedule.
+    pub threads: usize,
     /// Hash of the input under which its results are stored.
     pub input: u64,
     /// The numbers of the labels that it has given.

@@ -6,6 +6,7 @@
 //! an option also gets a mark in their own cache, and a stored option counts only with its mark.
 
 use super::{Store, StoreError, Subject};
+use crate::predict::earlier::HandedOn;
 use crate::program::hash::Fnv;
 use crate::program::input::Input;
 use deadheat_confirm::user_cache;
@@ -35,6 +36,8 @@ pub struct Remembered {
     pub switch: u32,
     /// The test of a suite that has shown it.
     pub test: Option<RememberedTest>,
+    /// The threads that the program started under the default schedule; 0 if that is not known.
+    pub threads: usize,
 }
 
 /// What the command line has, before a configuration file adds its defaults. Paths are absolute.
@@ -142,14 +145,15 @@ fn subject(finding: &Finding) -> Option<Subject> {
 }
 
 impl Store {
-    /// Keeps how the findings of one hunt were made. `input` is the hash of its input.
-    pub fn remember(&self, report: &Report, input: u64, how: &Remembered) -> Result<(), StoreError> {
+    /// Keeps how the findings of one hunt were made.
+    pub fn remember(&self, report: &Report, hunt: &HandedOn, mut how: Remembered) -> Result<(), StoreError> {
+        how.threads = hunt.threads;
         let subjects: Vec<Subject> = report.findings.iter().filter_map(subject).collect();
         let program = u64::from_str_radix(&report.program.hash, 16).unwrap_or_default();
         if subjects.is_empty() {
             return Ok(());
         }
-        if let Some(input) = self.input(program, input)? {
+        if let Some(input) = self.input(program, hunt.input)? {
             for mark in how.privileges().filter_map(|privilege| self.mark(privilege, &input)) {
                 // Without the mark, `verify` asks for the option.
                 let _ = std::fs::create_dir_all(mark.with_file_name("")).and_then(|()| std::fs::write(mark, ""));

@@ -35,9 +35,18 @@ pub struct Verified {
     /// The hash of the program whose finding was verified.
     #[serde(default)]
     pub old_program: Option<u64>,
-    /// The other findings of the build before any fix.
+    /// What each attempt at a fix is compared with.
     #[serde(default)]
-    pub known: Option<Vec<Finding>>,
+    pub unfixed: Option<Unfixed>,
+}
+
+/// What was reported of a build before any attempt to fix a finding.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Unfixed {
+    /// Its other findings.
+    pub findings: Vec<Finding>,
+    /// The notices of its last hunt.
+    pub notices: Vec<Notice>,
 }
 
 impl Store {

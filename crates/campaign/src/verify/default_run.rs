@@ -69,7 +69,15 @@ impl DefaultRun {
         };
         let is_pytest = |word: &std::ffi::OsString| word.to_string_lossy().starts_with(deadheat_confirm::PYTEST_OPTION);
         let output = format!("{}{}", run.stdout.text(), run.stderr.text());
-        let executed = Framework::of(&program.file).map(|framework| framework.executed(program, &output));
+        let framework = Framework::of(&program.file);
+        let executed = framework.map(|framework| framework.executed(program, &output));
+        if let Some(test) = target
+            .test
+            .as_ref()
+            .filter(|_| framework.is_some_and(|known| known.forces_disabled_case(program)))
+        {
+            return Some(Obstacle::Disabled(test.name.clone()));
+        }
         if executed == Some(Executed::Nothing) || status == NOT_COLLECTED && program.args.iter().any(is_pytest) {
             return Some(Obstacle::NoTestCase);
         }
@@ -91,7 +99,7 @@ impl DefaultRun {
     /// A fix may drop a function, or start fewer threads, but it rarely does both.
     pub fn missed_code(&self, target: &Target) -> Option<Obstacle> {
         let (threads, before) = (self.run.records.started_threads(), target.started_threads());
-        if threads >= before || self.stopped_after().is_some() {
+        if threads >= before || Outcome::of(&self.run) != Outcome::Exit(0) {
             return None;
         }
         let modules = self.run.records.modules.iter();

@@ -196,8 +196,9 @@ impl Rounds<'_> {
                 self.unknown()
             }
             (Err(error), own) if error.is_lack_of_time() => {
-                // Runs that were bounded need the hunt's detection for the rest of the program.
-                let suffices = |own: &Verification| own.answer != Answer::NotReproduced || self.bound().is_none();
+                // Runs that were bounded need the hunt's detection for the rest of the program, and only the hunt explains a failure.
+                let needs_hunt = self.bound().is_some() || self.comparison.failure.is_some();
+                let suffices = |own: &Verification| own.answer != Answer::NotReproduced || !needs_hunt;
                 own.filter(suffices).unwrap_or_else(|| self.unknown())
             }
             (result, _) => result?,

@@ -3,10 +3,10 @@
 use crate::options::Options;
 use crate::program::input::{Input, hash_file};
 use crate::store::replay::pair_shown;
-use crate::store::{Execution, Remembered, RememberedTest, Store, StoreError, Subject, Verified};
+use crate::store::{Execution, Remembered, RememberedTest, Store, StoreError, Subject, Unfixed, Verified};
 use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
 use deadheat_model::{FindingKind, Verdict};
-use deadheat_report::{Finding, Notice, Remaining, cause};
+use deadheat_report::{Finding, Remaining, cause};
 use std::collections::HashSet;
 use std::path::Path;
 
@@ -15,8 +15,7 @@ use std::path::Path;
 pub struct Target {
     /// The entries of the bug, with the one that the user named first.
     pub(super) entries: Vec<Finding>,
-    /// The other findings of the build before any fix.
-    pub(super) known: Vec<Finding>,
+    pub(super) unfixed: Unfixed,
     /// The program and its input.
     pub input: Input,
     /// The options of its hunt, if they are stored.
@@ -26,8 +25,7 @@ pub struct Target {
     pub(super) execution: Option<Execution>,
     /// The runs that hunts made in that build.
     pub(super) runs: u64,
-    /// The notices of the last of those hunts.
-    pub(super) notices: Vec<Notice>,
+
     /// Whether one of its runs is known to have passed.
     pub(super) had_passing_run: bool,
     /// Whether the new build must end by itself. Only a program that is no test, and is known to have run forever, need not.
@@ -73,15 +71,7 @@ impl Target {
         }
         let mut seen: HashSet<String> = entries.iter().map(|entry| entry.fingerprint.clone()).collect();
         known.retain(|finding| seen.insert(finding.fingerprint.clone()));
-        // What a wrong fix has added is still new when the next fix is verified.
-        if let Some(earlier) = verified.as_ref().and_then(|verified| verified.known.as_ref()) {
-            let is_of_wrong_fix = verified
-                .as_ref()
-                .is_some_and(|verified| verified.input == (input.program, hash));
-            if is_of_wrong_fix {
-                known.clone_from(earlier);
-            }
-        }
+
         let remembered = store.remembered(&entries[0])?;
         let test = match &remembered {
             Some(remembered) => remembered.test.clone(),
@@ -89,6 +79,16 @@ impl Target {
         };
         // A verification replaces these notes if only a library was rebuilt, so it keeps what they said.
         let notes = store.notes(Subject::Hunt(input.program, hash))?;
+        // What a wrong fix has added is still new when the next fix is verified.
+        let of_wrong_fix = verified
+            .as_ref()
+            .filter(|verified| verified.input == (input.program, hash));
+        let unfixed = of_wrong_fix
+            .and_then(|verified| verified.unfixed.clone())
+            .unwrap_or(Unfixed {
+                findings: known,
+                notices: notes.notices,
+            });
         let was_noted = |fact: fn(&Verified) -> bool| verified.as_ref().is_some_and(fact);
         let lacked = |what| notes.stats.remaining.contains(&what);
         Ok(Some(Target {
@@ -98,9 +98,8 @@ impl Target {
                 || test.is_some()
                 || !lacked(Remaining::BoundedRuns),
             runs: store.spent(program, hash)?.0,
-            notices: notes.notices,
             entries,
-            known,
+            unfixed,
             input,
             remembered,
             test,
@@ -115,8 +114,11 @@ impl Target {
         ))
     }
 
-    /// The number of threads that its recorded run has started, at least.
+    /// The number of threads that the old build has started, at least. Its recorded run may have ended early.
     pub(super) fn started_threads(&self) -> usize {
+        if let Some(how) = self.remembered.as_ref().filter(|how| how.threads > 0) {
+            return how.threads;
+        }
         let switches = self.execution.iter().flat_map(|execution| &execution.switches);
         let started = switches.filter(|switch| switch.to.0 != 0);
         HashSet::<_>::from_iter(started.map(|switch| (switch.process, switch.to))).len()

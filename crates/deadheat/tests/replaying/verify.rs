@@ -361,6 +361,15 @@ fn a_hunt_reports_nothing_of_an_earlier_build_of_a_library() {
 fn a_fix_in_a_library_is_seen_with_an_unchanged_executable() {
     let place = Place::new("verify-library");
     hunt_in_library(&place);
+    let uninstrumented = ["-shared", "-fPIC", "libbump.c", "-o", "libbump"];
+    let built = std::process::Command::new("cc")
+        .args(uninstrumented)
+        .current_dir(place.join(""))
+        .status();
+    assert!(built.unwrap().success());
+    for _ in 0..2 {
+        expect_answer(&place, 3, "no longer instrumented");
+    }
     library(&place, "_Atomic int");
     expect_fixed(&place);
     let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));

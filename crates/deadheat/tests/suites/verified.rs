@@ -43,7 +43,7 @@ fn ctest_and_the_configuration_file_must_still_run_the_test() {
     choose(&project, "_Atomic", 0, 42);
     for (old, new, reason) in [
         ("LABELS", "SKIP_RETURN_CODE 42 LABELS", "skips itself"),
-        ("SKIP_RETURN_CODE 42", "DISABLED ON", "disables the test `adds`"),
+        ("SKIP_RETURN_CODE 42", "DISABLED ON", "`adds` is now disabled"),
         ("adds", "sums", "no longer has a test `adds`"),
     ] {
         project.edit("CMakeLists.txt", |text| text.replace(old, new));

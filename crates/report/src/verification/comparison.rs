@@ -55,8 +55,7 @@ impl Comparison<'_> {
         let (old, new): (Vec<&Group<'_>>, Vec<_>) = groups.iter().partition(|group| self.is_known(group, &report));
         let same = groups.iter().find_map(|group| matching(group, is_same_bug));
         let same = same.or_else(|| new.iter().find_map(|group| matching(group, resembles)));
-        let has_no_passing_run = report.stats.remaining.contains(&Remaining::NoPassingRun)
-            || self.failure.is_some() && report.stats.remaining.is_empty() && !report.stats.complete.get();
+        let has_no_passing_run = report.stats.remaining.contains(&Remaining::NoPassingRun);
         // A crash in every run is a failure of the program. It only resembles a bug that depends on the schedule.
         let is_own_crash = |finding: &Finding| has_no_passing_run && finding.kind == FindingKind::Crash;
         let mut mains = new.iter().map(|group| group.main());
@@ -118,7 +117,7 @@ impl Comparison<'_> {
             let new = baseline.new_entries(&report.findings);
             !proven().any(|entry| new.contains(entry))
         };
-        proven().any(|entry| had(&entry)) || self.baselines.iter().any(accepts)
+        proven().any(had) || self.baselines.iter().any(accepts)
     }
 
     /// Whether the failure under the default schedule is that of a `known` concurrency bug, or of one that is suppressed.
@@ -144,7 +143,10 @@ impl Comparison<'_> {
     pub fn require_end(&self, result: &mut Verification) {
         let is_bounded = result.stats.remaining.contains(&Remaining::BoundedRuns);
         let is_open = matches!(result.answer, Answer::NotReproduced | Answer::Unknown);
-        if self.must_end && is_open && (is_bounded || self.stopped_after.is_some() && !result.complete) {
+        // The budget can end before a hang is proven.
+        let hangs =
+            result.answer == Answer::Unknown && self.failure.iter().any(|failure| failure.harm.kind == HarmKind::Hang);
+        if self.must_end && is_open && (is_bounded || hangs || self.stopped_after.is_some() && !result.complete) {
             (result.answer, result.complete) = (Answer::Unknown, false);
             result.reason = Some(Obstacle::Endless(self.stopped_after));
             result.no_longer_ends = self.had_passing_run;

@@ -26,7 +26,7 @@ pub enum Obstacle {
     NoProgram(PathBuf),
     /// The build system has no test of this name.
     NotListed(String),
-    /// The build system disables the test of this name.
+    /// The build system or the test framework disables the test of this name.
     Disabled(String),
     /// The configuration file skips the test.
     Configured,
@@ -83,7 +83,7 @@ impl fmt::Display for Obstacle {
                     printable(name)
                 )
             }
-            Obstacle::Disabled(name) => write!(f, "the build system now disables the test `{}`", printable(name)),
+            Obstacle::Disabled(name) => write!(f, "the test `{}` is now disabled", printable(name)),
             Obstacle::Configured => {
                 f.write_str("the configuration file skips its test. Remove that entry, or pass --no-config")
             }

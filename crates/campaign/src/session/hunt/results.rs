@@ -247,6 +247,7 @@ impl Subject<'_> {
         let assigned = tried.map(|(c, _)| (c.fingerprint(), c.precise));
         HandedOn {
             input: self.input.hash(),
+            threads: self.baseline.run.records.started_threads(),
             new_labels: self.store.new_labels.take(),
             sites: phase.sites.clone(),
             assigned: assigned.filter(|(print, _)| !is_shared(print)).collect(),

@@ -226,7 +226,7 @@ impl<'a> Runner<'a> {
                     let had_price = settings.is_some_and(|own| own.budget.is_none());
                     how.test = Some(test.remembered(&examination.result, had_price));
                     // The recorder reports a store that cannot be written.
-                    let _ = self.recorder.store().remember(&hunt.report, hunt.handed_on.input, &how);
+                    let _ = self.recorder.store().remember(&hunt.report, &hunt.handed_on, how);
                 }
             }
             let spent = if settings.is_some_and(|own| own.budget.is_none()) {

@@ -18,6 +18,12 @@ pub(super) const QUERIES: &[&str] = &[
     "--usage",
     "--version",
 ];
+/// Options that each case gets, with the beginnings of the words by which a command sets them itself. The default report does not say
+/// whether a precondition has skipped the case.
+const DEFAULTS: [(&str, &[&str]); 2] = [
+    ("--report_level=short", &["-r", "--report_l"]),
+    ("--color_output=no", &["-x", "--co", "--no_co"]),
+];
 /// These have a meaning in a filter. Recent versions of Boost replace them in names.
 const SPECIAL: [char; 7] = [':', '*', '@', '+', '!', '/', ','];
 
@@ -195,9 +201,12 @@ impl Tree {
         let mut needed = BTreeSet::new();
         self.enable(&mut needed, vec![case]);
         let unwanted = needed.difference(running).filter(|other| **other != case);
-        unwanted.fold(self.name(case), |filter, other| {
-            format!("{filter}:!{}", self.name(*other))
-        })
+        // An enabler changes nothing for Boost, but records that the case was disabled already.
+        let own = match self.0[case].is_enabled_by_default {
+            true => self.name(case),
+            false => format!("{0}:+{0}", self.name(case)),
+        };
+        unwanted.fold(own, |filter, other| format!("{filter}:!{}", self.name(*other)))
     }
 }
 
@@ -208,12 +217,13 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
         return Cases::Unknown;
     };
     let (asked, running) = tree.select(&command.filters);
-    // The default report does not say whether a precondition has skipped the case.
-    let sets_report = |word: &&str| *word == "-r" || word.starts_with("--report_l");
-    let report = (!command.options.iter().any(sets_report)).then_some("--report_level=short");
+    // Boost rejects an option that is given twice.
+    let is_given = |spelling: &&str| command.options.iter().any(|word| word.starts_with(spelling));
+    let defaults = DEFAULTS.iter().filter(|(_, spellings)| !spellings.iter().any(is_given));
+    let defaults: Vec<&str> = defaults.map(|(option, _)| *option).collect();
     Cases::listed(asked.into_iter().map(|case| {
         let filter = format!("--run_test={}", tree.filter(case, &running));
-        let own = [&[&*filter], report.as_slice(), command.custom].concat();
+        let own = [&[&*filter], &defaults[..], command.custom].concat();
         Case {
             is_disabled: !running.contains(&case),
             ..Case::with_arguments(&tree.name(case), &command.options, &own)
@@ -225,6 +235,19 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
 pub(super) fn selected(program: &Program, arguments: &[&str]) -> Option<usize> {
     let command = Command::of(program, arguments);
     Some(Tree::list(program, &command)?.select(&command.filters).1.len())
+}
+
+/// Whether the command names one case that is disabled, and has no enabler. Boost runs it all the same.
+pub(super) fn forces_disabled_case(program: &Program, arguments: &[&str]) -> bool {
+    let command = Command::of(program, arguments);
+    let [filter] = command.filters[..] else { return false };
+    let is_disabled = |tree: Tree| {
+        let is_named = |case: &usize| filter.split(':').next() == Some(&tree.name(*case));
+        tree.cases_in(0)
+            .filter(is_named)
+            .any(|case| !tree.0[case].is_enabled_by_default)
+    };
+    !filter.contains(":+") && Tree::list(program, &command).is_some_and(is_disabled)
 }
 
 /// Reads a setup error, or the lines of a short report such as `1 test case out of 3 passed`.

@@ -156,6 +156,11 @@ impl Framework {
         summary.or_else(listed).unwrap_or(Executed::Cases)
     }
 
+    /// Whether the command of a single case runs it although it has been disabled since the command was made.
+    pub fn forces_disabled_case(self, program: &Program) -> bool {
+        self == Framework::BoostTest && words(program).is_some_and(|words| boost::forces_disabled_case(program, &words))
+    }
+
     /// Whether the command only asks for a list or for help.
     fn is_query(self, program: &Program) -> bool {
         let queries = match self {
