@@ -1,14 +1,16 @@
 //! What a hunt may do, what it comes to, and why it could not begin.
 
 mod effort;
+mod remembered;
 
 pub use effort::Asked;
+pub use remembered::{CommandLine, Configuration, Listing, Privilege, Remembered, RememberedTest};
 
 use crate::predict::earlier::{Earlier, HandedOn};
 use crate::program::embedded_suppressions;
 use crate::program::input::Input;
 use crate::search::cache::{self, Cache};
-use crate::store::{CommandLine, Remembered, RememberedTest, StoreError};
+use crate::store::StoreError;
 use deadheat_confirm::{
     Client, Oracle, Outcome, Program, ProgramError, Run, RunError, Stage, StageError, StageOptions,
 };

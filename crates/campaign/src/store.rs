@@ -17,7 +17,6 @@ mod measurements;
 mod migrations;
 mod notes;
 mod numbering;
-mod remembered;
 mod suites;
 mod tables;
 mod test_results;
@@ -25,7 +24,6 @@ mod verified;
 
 pub use measurements::MeasuredInput;
 pub use notes::{Notes, Subject};
-pub use remembered::{CommandLine, Configuration, Listing, Privilege, Remembered, RememberedTest};
 pub use test_results::{StoredTest, concurrency_of, named_tests, supersede_tests};
 pub use verified::{Unfixed, Verified};
 

@@ -91,7 +91,7 @@ impl Store {
         self.save_note(subject, notes)
     }
 
-    pub(super) fn save_note(&self, subject: Subject, note: &impl Serialize) -> Result<(), StoreError> {
+    pub(crate) fn save_note(&self, subject: Subject, note: &impl Serialize) -> Result<(), StoreError> {
         Ok(write(&self.connection, subject, note)?)
     }
 
@@ -100,7 +100,7 @@ impl Store {
         Ok(self.note(subject)?.unwrap_or_default())
     }
 
-    pub(super) fn note<T: DeserializeOwned>(&self, subject: Subject) -> Result<Option<T>, StoreError> {
+    pub(crate) fn note<T: DeserializeOwned>(&self, subject: Subject) -> Result<Option<T>, StoreError> {
         let sql = "SELECT CAST(body AS BLOB) FROM notes WHERE program = ?1 AND input = ?2";
         let mut statement = self.connection.prepare_cached(sql)?;
         let body: Option<Vec<u8>> = statement.query_row(subject.keys(), |row| row.get(0)).optional()?;

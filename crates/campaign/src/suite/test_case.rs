@@ -43,7 +43,7 @@ pub struct Test {
     /// The build system's test whose script has started it.
     pub script: Option<String>,
     /// Its entry in a build system's list of tests.
-    pub listing: Option<crate::store::Listing>,
+    pub listing: Option<crate::options::Listing>,
 }
 
 /// CTest's dependencies between tests. The names are unique across build directories.

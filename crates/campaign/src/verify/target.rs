@@ -1,9 +1,9 @@
 //! The finding to verify, and what the store knows of the build that had it.
 
-use crate::options::Options;
+use crate::options::{Options, Remembered, RememberedTest};
 use crate::program::input::{Input, hash_file};
 use crate::store::replay::pair_shown;
-use crate::store::{Execution, Remembered, RememberedTest, Store, StoreError, Subject, Unfixed, Verified};
+use crate::store::{Execution, Store, StoreError, Subject, Unfixed, Verified};
 use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_report::{Finding, Remaining, cause};

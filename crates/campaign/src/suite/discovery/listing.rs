@@ -1,7 +1,7 @@
 //! What identifies a test after its suite has ended, and how it is found again in the list of its build system.
 
 use super::{BuildSystem, DiscoveryError, ctest, meson};
-use crate::store::{Listing, RememberedTest};
+use crate::options::{Listing, RememberedTest};
 use crate::suite::test_case::Test;
 use deadheat_report::test_result::{Reason, TestResult};
 use std::path::Path;

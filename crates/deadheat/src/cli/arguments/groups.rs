@@ -210,7 +210,7 @@ pub struct Runs {
     pub no_reuse: bool,
     /// What the command line had, once a configuration file has added its defaults.
     #[arg(skip)]
-    pub command_line: Option<deadheat_campaign::store::CommandLine>,
+    pub command_line: Option<deadheat_campaign::options::CommandLine>,
 }
 
 /// Programs that serve, and programs of several processes.

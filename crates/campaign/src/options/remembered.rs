@@ -5,10 +5,10 @@
 //! A store may come from someone else, and a replay neither runs a check nor leaves the isolation by itself. So whoever gives such
 //! an option also gets a mark in their own cache, and a stored option counts only with its mark.
 
-use super::{Store, StoreError, Subject};
 use crate::predict::earlier::HandedOn;
 use crate::program::hash::Fnv;
 use crate::program::input::Input;
+use crate::store::{Store, StoreError, Subject};
 use deadheat_confirm::user_cache;
 use deadheat_model::weak::MemoryModel;
 use deadheat_planner::Effort;
