@@ -22,8 +22,8 @@ const RUN_FACTOR: u64 = 3;
 const MAX_ROUNDS: u64 = 8;
 /// The own runs of a race may be this many times as long as its proof, or as a run that counts as long.
 const STEP_FACTOR: u64 = 4;
-/// The most scheduling points of a directed run at a race. Such a run switches threads at random, which takes several times as long
-/// as detection. So the later parts of a stress test are left to the hunt, whose detection covers all of it.
+/// The most scheduling points of a directed run that also switches threads at random. Those switches make a stress test several times
+/// as slow as its detection.
 const MAX_DIRECTED_STEPS: u64 = 1 << 20;
 /// The scheduling points that all directed runs of a long test may have together. Each racing pair gets at least one run.
 const ALL_DIRECTED_STEPS: u64 = 2 * MAX_DIRECTED_STEPS;
@@ -52,13 +52,9 @@ impl Rounds<'_> {
     pub fn run(&self) -> Result<Searched, VerifyError> {
         let aims = self.target.aims(self.program);
         let has_aims = !aims.is_empty();
-        let mut own = self.own_runs(aims)?;
+        let own = self.own_runs(aims)?;
         let has_reached = |own: &Verification| own.answer != Answer::Unknown && !is_unreached(own);
         let has_reached_race = has_aims && own.as_ref().is_some_and(has_reached);
-        // Runs that have covered only the beginning do not show that the statements are never executed.
-        own.iter_mut()
-            .filter(|_| self.is_very_long())
-            .for_each(|own| own.notices.retain(|notice| *notice != Notice::StatementsNotReached));
         Ok(Searched {
             has_reached_race,
             result: match own {
@@ -136,21 +132,23 @@ impl Rounds<'_> {
             first_schedule: Some(self.target.execution.as_ref().map_or_else(Baseline::plan, schedule)),
             ..self.options.clone()
         };
-        let within = |bound: Option<u64>| {
-            self.finished_round(&Options {
-                max_directed_steps: bound.unwrap_or(0),
-                tries: self.affordable_tries(bound, options.warnings.len()),
-                budget: self.time_left(),
-                ..options.clone()
-            })
+        let within = |bound: Option<u64>| Options {
+            max_directed_steps: bound.unwrap_or(0),
+            tries: self.affordable_tries(bound, options.warnings.len()),
+            budget: self.time_left(),
+            ..options.clone()
         };
-        let own = within(self.bound())?;
+        let own = self.finished_round(&within(self.bound()))?;
         let steps = self.default_run.map_or(u64::MAX, |run| run.counts().steps);
-        // Statements that come later than the bound get whole runs.
-        match self.bound().is_some_and(|bound| bound < steps) && is_unreached(&own) && !self.is_very_long() {
-            true => within(None).map(Some),
-            false => Ok(Some(own)),
+        if !is_unreached(&own) || self.bound().is_none_or(|bound| bound >= steps) {
+            return Ok(Some(own));
         }
+        // Statements that come later than the bound get whole runs. Those of a very long test switch threads only at the statements.
+        let mut whole = within(None);
+        if self.is_very_long() {
+            (whole.switch, whole.first_schedule) = (0, Some(Baseline::plan()));
+        }
+        self.finished_round(&whole).map(Some)
     }
 
     /// Makes one hunt. Unless it shows the finding, the answer is unknown if any run was stopped.

@@ -134,7 +134,11 @@ impl Target {
             oracle: Default::default(),
             ..options.stage(StageOptions::default().limit)
         };
-        let run = Stage::new(program.clone(), options)
+        let program = Program {
+            environment: self.input.program_as_recorded().environment,
+            ..program.clone()
+        };
+        let run = Stage::new(program, options)
             .ok()
             .and_then(|stage| stage.executor().repeat(&execution.plan).ok());
         let (Some(run), finding) = (run, &self.entries[0]) else {

@@ -117,15 +117,18 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
         completeness,
     } = settings::prepare(arguments, &target, &store, &directory)?;
     drop(store);
-    if program.is_none() && !arguments.no_build {
+    let mut file = program.map(|program| program.file);
+    if file.is_none() && !arguments.no_build {
         match Project::of_program(target.file()) {
             Some(project) => project.rebuild(target.file())?,
-            None => drop(cargo_targets::rebuild(&directory, target.file())?),
+            None => file = cargo_targets::rebuild(&directory, target.file())?,
         }
     }
 
-    let file = program.as_ref().map(|program| program.file.as_path());
-    let result = verify::verify(&target, file, &options, &settings).map_err(refusal)?;
+    let result = verify::verify(&target, file.as_deref(), &options, &settings).map_err(refusal)?;
+    if result.reason.is_some() {
+        super::variables::warn_of_missing(&target.input);
+    }
     let text = match arguments.format.as_str() {
         "json" => result.json(),
         _ => result.text(&output::hint(&directory)),

@@ -69,7 +69,7 @@ fn a_long_test_is_verified_for_the_price_of_a_suite() {
     choose(&project, "", 500_000, 0);
     let project = project.cmake();
     assert_eq!(project.test(&["build", "--store=.deadheat"]).status, 1);
-    choose(&project, "volatile", 500_000, 0);
+    choose(&project, "\n#define HAND_OFF", 500_000, 0);
     project.rebuild();
     expect(&project, &[], 1, "still-there", "");
     choose(&project, "_Atomic", 500_000, 0);

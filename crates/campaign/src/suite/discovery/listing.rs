@@ -1,6 +1,6 @@
 //! What identifies a test after its suite has ended, and how it is found again in the list of its build system.
 
-use super::{BuildSystem, DiscoveryError, ctest, meson};
+use super::{BuildSystem, DiscoveryError};
 use crate::options::{Listing, RememberedTest};
 use crate::suite::test_case::Test;
 use deadheat_report::test_result::{Reason, TestResult};
@@ -34,12 +34,7 @@ impl Test {
 impl Listing {
     /// The test as its build system describes it now, before it is split into cases; none if it is no longer listed.
     pub fn look_up(&self, system: BuildSystem) -> Result<Option<Test>, DiscoveryError> {
-        let directory = self.directory.clone();
-        let commands = match system {
-            BuildSystem::CMake => ctest::commands(&directory, self.configuration.as_deref()),
-            BuildSystem::Meson => meson::commands(&directory, &mut Vec::new()),
-        };
-        let commands = commands.map_err(|why| DiscoveryError { directory, why })?;
+        let commands = system.tests(&self.directory, self.configuration.as_deref(), &mut Vec::new())?;
         let named = commands.into_iter().filter(|command| command.name == self.name);
         // CTest allows one name in several directories.
         Ok(named.min_by_key(|command| command.obstacle.is_some()))

@@ -12,7 +12,16 @@ static void *add(void *unused) {
         rounds++;
         pthread_mutex_unlock(&lock);
     }
+#ifdef HAND_OFF
+    // The default schedule orders the two updates by this lock, but no other schedule has to.
+    pthread_mutex_lock(&lock);
+    pthread_mutex_unlock(&lock);
     total++;
+    pthread_mutex_lock(&lock);
+    pthread_mutex_unlock(&lock);
+#else
+    total++;
+#endif
     return unused;
 }
 
