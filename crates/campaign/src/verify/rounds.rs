@@ -124,7 +124,12 @@ impl Rounds<'_> {
         }
         let schedule = |execution: &Execution| match execution.switches.is_empty() {
             true => execution.plan.clone(),
-            false => replay::schedule_plan(&execution.plan, &execution.switches),
+            false => {
+                // A stress test has millions of switches, and its bounded runs need only the first.
+                let bound = self.bound().filter(|_| self.is_very_long()).unwrap_or(u64::MAX);
+                let switches = execution.switches.iter().filter(|switch| switch.step <= bound);
+                replay::schedule_plan(&execution.plan, &Vec::from_iter(switches.cloned()))
+            }
         };
         let options = Options {
             extent: Extent::Confirm(Vec::new()),
@@ -148,7 +153,9 @@ impl Rounds<'_> {
         if self.is_very_long() {
             (whole.switch, whole.first_schedule) = (0, Some(Baseline::plan()));
         }
-        self.finished_round(&whole).map(Some)
+        let mut whole = self.finished_round(&whole)?;
+        whole.stats.runs += own.stats.runs;
+        Ok(Some(whole))
     }
 
     /// Makes one hunt. Unless it shows the finding, the answer is unknown if any run was stopped.

@@ -45,6 +45,10 @@ impl Findings {
 
     /// The `wanted` stalled failures that no run has shown without a long stall.
     fn stalls(&self, subject: &Subject<'_>, wanted: fn(&StalledFailure) -> bool) -> Vec<(usize, StalledFailure)> {
+        // The directed runs of a verification are about a race. The hunt that follows them examines the stalls.
+        if subject.options.first_schedule.is_some() && !subject.options.warnings.is_empty() {
+            return Vec::new();
+        }
         if !subject.stage.ends.stalled.all().iter().any(wanted) {
             return Vec::new();
         }
