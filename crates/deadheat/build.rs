@@ -34,8 +34,6 @@ fn build_parts(out: &Path, archive: &Path) -> Result<(), Box<dyn Error>> {
         Ok(cargo)
     };
     run(xtask()?.args(["deps", "--check"]))?;
-    // The parts get the cure for rustc's miscompilation, but no build script can give it to the tool.
-    run(xtask()?.args(["check-rustc", &env::var("OPT_LEVEL")?]))?;
     run(xtask()?.args(["build", "--parts"]).arg(&dist))?;
     run(Command::new("tar").arg("-cf").arg(archive).arg("-C").arg(dist).arg("."))
 }

@@ -13,7 +13,6 @@ use std::process::Command;
 use std::thread;
 
 use crate::layout::{self, part};
-use crate::miscompilation::Flags;
 use crate::{Outcome, dependencies, process};
 
 /// Cargo's profiles for what is shipped.
@@ -40,7 +39,7 @@ pub fn installation(dist: &Path) -> Outcome {
 
 /// Builds an example of a package as the tool is built, and returns its path.
 pub fn example(package: &str, name: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
-    cargo(&Flags::for_optimised_code()?, name, ["build", PROFILE], &["-p", package, "--example", name])?;
+    cargo(name, ["build", PROFILE], &["-p", package, "--example", name])?;
     Ok(output_directory().join("examples").join(name))
 }
 
@@ -50,11 +49,13 @@ fn output_directory() -> PathBuf {
 
 /// Installs everything but the tool. `more` names further packages to build.
 pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
-    let flags = Flags::for_optimised_code()?;
     let packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
     let (built, runtime_built) = thread::scope(|scope| {
-        let runtime = scope.spawn(|| runtime_library(&flags));
-        let built = cargo(&flags, "the tool and the compiler pass", ["build", PROFILE], &packages);
+        let runtime = scope.spawn(|| {
+            crate::llvm_sources::compile(dist).map_err(|error| error.to_string())?;
+            runtime_library()
+        });
+        let built = cargo("the tool and the compiler pass", ["build", PROFILE], &packages);
         (built, runtime.join().expect("the build does not panic"))
     });
     built?;
@@ -87,20 +88,19 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
 ///
 /// It is built apart: cargo would give the crates that it shares the features of all, and the runtime has no room for the
 /// standard library. With a profile of its own, it does not wait for the lock of the other build.
-fn runtime_library(flags: &Flags) -> Result<PathBuf, String> {
+fn runtime_library() -> Result<PathBuf, String> {
     // Stacks are followed by frame pointers, from the runtime's own frames on.
     let arguments = ["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"];
-    cargo(flags, "the runtime", ["rustc", RUNTIME_PROFILE], &arguments)?;
+    cargo("the runtime", ["rustc", RUNTIME_PROFILE], &arguments)?;
     Ok(layout::target().join(RUNTIME_PROFILE))
 }
 
-fn cargo(flags: &Flags, what: &str, [job, profile]: [&str; 2], arguments: &[&str]) -> Result<(), String> {
+fn cargo(what: &str, [job, profile]: [&str; 2], arguments: &[&str]) -> Result<(), String> {
     let mut command = process::cargo();
     command
         .args([job, "--profile", profile])
         .args(arguments)
         .env("DEADHEAT_SEPARATE_PARTS", "1");
-    flags.apply_to(&mut command);
     if process::is_quiet() {
         eprintln!("building {what}");
         command.env("CARGO_TERM_QUIET", "true");
@@ -202,7 +202,7 @@ fn runtime(release: &Path, dist: &Path) -> Outcome {
     localise.arg(format!("--weaken-symbols={}", weak.display()));
     // Its debug information would be ten times the rest in every program; the whole object keeps it.
     localise.arg("--strip-debug");
-    localise.args(["--remove-section=.llvmbc", "--remove-section=.llvmcmd"]);
+    localise.args(["--remove-section=.llvmbc", "--remove-section=.llvmcmd", "--remove-section=.comment"]);
     process::run(localise.arg(&whole).arg(&object))?;
     check(&object, &names)?;
     fs::rename(&object, dist.join(part::RUNTIME))?;

@@ -5,8 +5,8 @@ pub mod build;
 pub mod dependencies;
 pub mod install;
 pub mod layout;
+mod llvm_headers;
 mod llvm_sources;
-pub mod miscompilation;
 pub mod process;
 
 use std::process::ExitCode;

@@ -4,7 +4,7 @@
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
-use xtask::{Outcome, build, dependencies, install, miscompilation, process};
+use xtask::{Outcome, build, dependencies, install, process};
 
 /// Where a command is implemented.
 enum Home {
@@ -30,11 +30,6 @@ const COMMANDS: &[Command] = &[
         "build",
         "[--dist DIR]: builds the tool, the pass and the runtime into ./dist",
         Here(build::run),
-    ),
-    (
-        "check-rustc",
-        "LEVEL: fails if rustc miscompiles code at this optimisation level",
-        Here(miscompilation::run),
     ),
     (
         "lint",

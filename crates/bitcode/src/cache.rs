@@ -35,7 +35,7 @@ impl Cache {
         hasher.update(&lowering::VERSION.to_le_bytes());
         hasher.update(&LOWERING.to_le_bytes());
         hasher.update(env!("CARGO_PKG_VERSION").as_bytes());
-        hasher.update(&postcard::to_stdvec(settings).unwrap_or_default());
+        hasher.update(&postcard::to_vec(settings).unwrap_or_default());
         Cache {
             directory,
             base: *hasher.finalize().as_bytes(),
@@ -167,7 +167,7 @@ mod tests {
         let module = deadheat_ir::parse("module \"a.c\"\nglobal @x 4\n").unwrap();
         let key = cache.key(b"bitcode");
         assert_eq!(cache.module(&key), None);
-        cache.keep_module(&key, &postcard::to_stdvec(&module).unwrap());
+        cache.keep_module(&key, &postcard::to_vec(&module).unwrap());
         assert_eq!(cache.module(&key), Some(module));
         let path = cache.path(&key, "ir").unwrap();
         let mut bytes = std::fs::read(&path).unwrap();

@@ -220,7 +220,7 @@ pub fn compile(command: &CompileCommand, clang: &Path, cache: &Cache) -> Result<
             read,
             module: cache.key(&bitcode),
         };
-        if let Ok(manifest) = postcard::to_stdvec(&manifest) {
+        if let Ok(manifest) = postcard::to_vec(&manifest) {
             cache.keep(&manifest_key(command, cache), "read", &manifest);
         }
     }

@@ -63,7 +63,7 @@ impl Stored {
             Stored::Pair(pair) => pair.context.schedule.as_ref().map(|schedule| schedule.third),
             Stored::Cycle(_) => None,
         };
-        postcard::to_allocvec(&(self, third)).unwrap_or_default()
+        postcard::to_vec(&(self, third)).unwrap_or_default()
     }
 
     fn decode(bytes: &[u8]) -> Option<Stored> {
@@ -470,7 +470,7 @@ impl Store {
         }
         let body = serde_json::to_string(f).unwrap_or_default();
         let plan = execution.map(|e| e.plan.encode());
-        let switches = execution.map(|e| postcard::to_allocvec(&e.switches).unwrap_or_default());
+        let switches = execution.map(|e| postcard::to_vec(&e.switches).unwrap_or_default());
         let hash = execution.map(|e| key(e.schedule_hash));
         let meeting = execution.and_then(|e| e.meeting);
         let sql = "INSERT OR REPLACE INTO findings

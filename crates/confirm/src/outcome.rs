@@ -131,7 +131,7 @@ impl Outcome {
                 if let Some(told) = panic::cause(&stderr) {
                     return Outcome::Panic(told);
                 }
-                let asserted = ended.and_then(|e| Some(crate::user_cache::with_original_paths(e.assertion.as_ref()?.into()).into_owned()));
+                let asserted = ended.and_then(|e| Some(crate::run::user_cache::with_original_paths(e.assertion.as_ref()?.into()).into_owned()));
                 match asserted.or_else(|| assertion(&stderr)).map(Outcome::Assertion) {
                     Some(outcome) => outcome,
                     None => uncaught(&stderr).map_or(Outcome::Abort, Outcome::UncaughtException),

@@ -30,9 +30,10 @@ pub(crate) struct Branch {
 
 impl Branch {
     pub fn of(graph: &Graph) -> Branch {
+        let mut bytes = Vec::with_capacity(BYTES_PER_NODE * graph.nodes.len());
+        postcard::to_extend(graph, &mut bytes).unwrap_or_default();
         Branch {
-            bytes: postcard::to_extend(graph, Vec::with_capacity(BYTES_PER_NODE * graph.nodes.len()))
-                .unwrap_or_default(),
+            bytes,
             ..Branch::default()
         }
     }

@@ -78,7 +78,7 @@ impl Known {
                 "library/test/src/", "/unix/stack_overflow", "std/src/thread/lifecycle.rs", "std/src/thread/scoped.rs",
                 "std/src/thread/spawnhook.rs", "std/src/thread/current.rs", "std/src/thread/id.rs",
                 "std/src/sys/thread_local/key/", "std/src/sys/thread_local/guard/", "std/src/sys/random/",
-                "std/src/sys/weak/",
+                "std/src/sys/weak/", "/unix/weak/",
             ],
             Known::RustCaller => &["do_call", "__rust_begin_short_backtrace", "run"],
             Known::RustPrivate => &[
@@ -88,7 +88,7 @@ impl Known {
                 "Arc<std::thread::", "Weak<std::thread::",
                 "Arc<std::sync::mpmc::context::", "Weak<std::sync::mpmc::context::",
             ],
-            Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/"],
+            Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/", "/sync/futex/"],
             Known::LockSlowPath => &[
                 "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
                 "lock_shared_slow", "LockSlow",

@@ -39,6 +39,7 @@ pub fn write(source: &str, line: u32, scenario: &Scenario) -> Result<String, Err
     sections.extend(items.into_iter().map(|item| {
         prettyplease::unparse(&syn::File {
             shebang: None,
+            frontmatter: None,
             attrs: Vec::new(),
             items: vec![item],
         })

@@ -71,7 +71,7 @@ impl Visit<'_> for Traits {
 
     fn visit_item_impl(&mut self, item: &syn::ItemImpl) {
         self.0
-            .extend(item.trait_.iter().flat_map(|(_, path, _)| names::mentioned(path)));
+            .extend(item.trait_.iter().flat_map(|(path, _)| names::mentioned(path)));
         syn::visit::visit_item_impl(self, item);
     }
 }
@@ -91,7 +91,7 @@ impl Usage {
         match item {
             Item::Impl(item) => {
                 let mut header = names::mentioned(&item.self_ty);
-                let implemented = item.trait_.as_ref().map(|(_, path, _)| path);
+                let implemented = item.trait_.as_ref().map(|(path, _)| path);
                 header.extend(implemented.into_iter().flat_map(names::mentioned));
                 let is_argument = implemented.is_some_and(|path| names::all(path).contains("Argument"));
                 !is_argument && (&header & &self.defined).is_subset(&self.mentioned)

@@ -86,7 +86,7 @@ pub fn module_key(path: &str, calls: bool) -> u64 {
 
 /// Encodes one record of a process as a frame.
 pub fn frame(process: u32, record: &Record) -> Vec<u8> {
-    let body = postcard::to_allocvec(record).unwrap_or_default();
+    let body = postcard::to_vec(record).unwrap_or_default();
     let mut bytes = Vec::with_capacity(body.len() + HEAD);
     bytes.extend_from_slice(&(body.len() as u32).to_le_bytes());
     bytes.extend_from_slice(&process.to_le_bytes());

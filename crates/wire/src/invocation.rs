@@ -85,7 +85,7 @@ pub struct Command {
 impl Command {
     /// The contents of its file.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// None if the file is cut short.

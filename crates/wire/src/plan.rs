@@ -580,16 +580,16 @@ impl Plan {
     /// The bytes of a plan file.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
-        bytes.extend(postcard::to_allocvec(self).unwrap_or_default());
+        bytes.extend(postcard::to_vec(self).unwrap_or_default());
         if self.extension != Extension::default() {
-            bytes.extend(postcard::to_allocvec(&self.extension).unwrap_or_default());
+            bytes.extend(postcard::to_vec(&self.extension).unwrap_or_default());
         }
         let has_third = self.extension.third != Default::default();
         if has_third || self.extension.second != Default::default() {
-            bytes.extend(postcard::to_allocvec(&self.extension.second).unwrap_or_default());
+            bytes.extend(postcard::to_vec(&self.extension.second).unwrap_or_default());
         }
         if has_third {
-            bytes.extend(postcard::to_allocvec(&self.extension.third).unwrap_or_default());
+            bytes.extend(postcard::to_vec(&self.extension.third).unwrap_or_default());
         }
         bytes
     }

@@ -40,7 +40,7 @@ pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
         Some(Packed(region.name.clone(), ranges?))
     };
     let packed: Vec<Packed> = regions.iter().map(pack).collect::<Option<_>>()?;
-    let bytes = postcard::to_allocvec(&(FILLED, packed)).ok()?;
+    let bytes = postcard::to_vec(&(FILLED, packed)).ok()?;
     (bytes.len() <= SIZE).then_some(bytes)
 }
 

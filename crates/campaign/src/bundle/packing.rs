@@ -297,7 +297,7 @@ impl Packer<'_> {
         };
         let own = [
             (MANIFEST, serde_json::to_vec_pretty(manifest).unwrap_or_default()),
-            (SCHEDULE, postcard::to_allocvec(&schedule).unwrap_or_default()),
+            (SCHEDULE, postcard::to_vec(&schedule).unwrap_or_default()),
             (STDIN, self.program.stdin.clone()),
         ];
         let own = own.map(|(name, bytes)| (name.into(), Source::Bytes(bytes)));

@@ -237,10 +237,10 @@ impl Input {
         }
         hash.text(self.setup.as_deref().unwrap_or_default());
         if self.client.is_some() || !self.follow {
-            hash.bytes(&postcard::to_allocvec(&(&self.client, self.follow)).unwrap_or_default());
+            hash.bytes(&postcard::to_vec(&(&self.client, self.follow)).unwrap_or_default());
         }
         if !self.chosen.is_empty() {
-            hash.bytes(&postcard::to_allocvec(&self.chosen).unwrap_or_default());
+            hash.bytes(&postcard::to_vec(&self.chosen).unwrap_or_default());
         }
         let rules = self.rejecting_rules().map(|rules| Fnv::default().bytes(rules).number());
         hash.number() ^ rules.map_or(0, |rules| rules % (1 << RULE_BITS))

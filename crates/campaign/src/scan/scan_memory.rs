@@ -77,7 +77,7 @@ impl ScanMemory {
         let asked = format!("{options:?} {:?}", scanned.path);
         let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
         let look_up = || {
-            let module = postcard::to_stdvec(&scanned.program.module).unwrap_or_default();
+            let module = postcard::to_vec(&scanned.program.module).unwrap_or_default();
             let same = self.key(&[&self.cache.key(&module), asked.as_bytes()]);
             drop(module);
             let report = self.entry(&same, REPORT, &mut notes).and_then(|bytes| read(&bytes));

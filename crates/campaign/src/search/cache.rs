@@ -99,7 +99,7 @@ impl Cache {
     pub fn save(&self, name: &str, entry: &Entry) -> io::Result<()> {
         let mut bytes = serde_json::to_vec(entry)?;
         bytes.push(b'\n');
-        bytes.extend(postcard::to_stdvec(&entry.journal).map_err(io::Error::other)?);
+        bytes.extend(postcard::to_vec(&entry.journal).map_err(io::Error::other)?);
         fs::create_dir_all(&self.directory)?;
         let permissions = std::os::unix::fs::PermissionsExt::from_mode(0o666);
         let draft = tempfile::Builder::new()

@@ -57,7 +57,7 @@ impl Journal {
         if self.bytes > MAX_BYTES || result.is_some() && self.results.contains_key(&plan) {
             return;
         }
-        match result.and_then(|result| postcard::to_stdvec(result).ok()) {
+        match result.and_then(|result| postcard::to_vec(result).ok()) {
             Some(bytes) => {
                 self.bytes += bytes.len();
                 self.results.insert(plan, (self.eventful.len(), bytes));

@@ -9,12 +9,14 @@ use deadheat_wire::plan::ProcessName;
 /// A hash of the steps at which a run's threads took turns. Its schedule hash has the numbers of sites too, which change with any function.
 pub fn shape(run: &Run) -> u64 {
     let switches = &run.records.switches;
-    let start = postcard::to_extend(&switches.count(), Fnv::default()).unwrap_or_default();
-    let hash = switches
-        .decoded()
-        .try_fold(start, |hash, switch| postcard::to_extend(&switch, hash));
-    let hash = hash.and_then(|hash| postcard::to_extend(&run.records.counts().steps, hash));
-    hash.unwrap_or_default().number()
+    let mut hash = Fnv::default();
+    // Only a sequence of unknown length cannot be encoded.
+    postcard::to_extend(&switches.count(), &mut hash).unwrap_or_default();
+    for switch in switches.decoded() {
+        postcard::to_extend(&switch, &mut hash).unwrap_or_default();
+    }
+    postcard::to_extend(&run.records.counts().steps, &mut hash).unwrap_or_default();
+    hash.number()
 }
 
 /// The summary of a run, without the classes of its edges. The caller decides whether it failed.

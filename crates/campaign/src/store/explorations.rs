@@ -17,7 +17,7 @@ impl Store {
 
     /// Keeps an exploration in the place of an earlier one.
     pub fn save_exploration(&self, program: u64, input: u64, kept: &impl Serialize) -> Result<(), StoreError> {
-        let body = postcard::to_allocvec(kept).map_err(|e| StoreError::Exploration(e.to_string()))?;
+        let body = postcard::to_vec(kept).map_err(|e| StoreError::Exploration(e.to_string()))?;
         let sql = "INSERT OR REPLACE INTO explorations (program, input, body) VALUES (?1, ?2, ?3)";
         self.connection.execute(sql, params![key(program), key(input), body])?;
         Ok(())

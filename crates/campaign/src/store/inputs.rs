@@ -18,7 +18,7 @@ struct Row {
 
 impl Row {
     fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(&(&self.input, &self.asked)).unwrap_or_default()
+        postcard::to_vec(&(&self.input, &self.asked)).unwrap_or_default()
     }
 
     fn decode(bytes: &[u8]) -> Option<Row> {

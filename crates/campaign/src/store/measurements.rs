@@ -49,7 +49,7 @@ impl Store {
     /// Keeps what was measured.
     pub fn save_measured(&self, program: u64, input: u64, measured: &MeasuredInput) -> Result<(), StoreError> {
         let mut body = vec![FORM];
-        body.extend(postcard::to_allocvec(measured).unwrap_or_default());
+        body.extend(postcard::to_vec(measured).unwrap_or_default());
         let sql = "INSERT OR REPLACE INTO measurements (program, input, body) VALUES (?1, ?2, ?3)";
         self.connection.execute(sql, params![key(program), key(input), body])?;
         Ok(())

@@ -49,7 +49,7 @@ impl Token {
 
     /// As text.
     pub fn encode(&self) -> String {
-        let bytes = postcard::to_allocvec(self).unwrap_or_default();
+        let bytes = postcard::to_vec(self).unwrap_or_default();
         let check = crate::program::hash::Fnv::default().bytes(&bytes).number() as u16;
         let all: Vec<u8> = check.to_le_bytes().into_iter().chain(bytes).collect();
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(all))

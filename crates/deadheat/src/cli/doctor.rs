@@ -110,7 +110,7 @@ fn clang(path: &Path) -> Result<String, String> {
 /// Whether there is a Rust compiler, and one that the plugin fits.
 fn rustc() -> Result<String, String> {
     let name = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let path = installation::which(&name).ok_or("not found; install Rust 1.95 (https://rustup.rs)")?;
+    let path = installation::which(&name).ok_or("not found; install Rust 1.100 (https://rustup.rs)")?;
     let toolchain = Toolchain::of(&path).map_err(|e| e.to_string())?;
     toolchain.check().map_err(|e| e.to_string())?;
     if !toolchain.libraries.is_dir() {

@@ -61,7 +61,7 @@ pub fn report(mut arguments: Arguments) -> ExitCode {
             Ok(None) => {
                 if let Some(report) = stored::without_database(&arguments.store, &error) {
                     let reports = [(report.program.file.clone(), report)];
-                    output::several(&reports, &arguments.output, &arguments.store);
+                    let _ = output::several(&reports, &arguments.output, &arguments.store);
                 }
                 failed(&error)
             }

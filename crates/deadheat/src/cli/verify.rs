@@ -119,7 +119,9 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     drop(store);
     let mut file = program.map(|program| program.file);
     if file.is_none() && !arguments.no_build {
-        match Project::of_program(target.file()) {
+        // A Python test runs in deadheat's launcher, so only its working directory belongs to the project.
+        let old = target.input.program();
+        match Project::of_program(if old.is_python() { &old.directory } else { &old.file }) {
             Some(project) => project.rebuild(target.file())?,
             None => file = cargo_targets::rebuild(&directory, target.file())?,
         }

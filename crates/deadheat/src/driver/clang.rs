@@ -89,11 +89,22 @@ fn version_in(text: &[u8]) -> Option<u32> {
     versions.filter_map(|rest| rest.split('.').next()?.parse().ok()).max()
 }
 
-/// The newest clang that an object file or a program names in its `.comment` section.
-fn compiled_by(file: &Path) -> Option<u32> {
+/// The `.comment` section of an object file or a program, in which compilers name themselves.
+fn comment(file: &Path) -> Option<Vec<u8>> {
     let data = ReadCache::new(File::open(file).ok().filter(|_| file.is_file())?);
     let file = object::File::parse(&data).ok()?;
-    version_in(file.section_by_name(".comment")?.data().ok()?)
+    Some(file.section_by_name(".comment")?.data().ok()?.to_vec())
+}
+
+/// The newest clang that has compiled a part of an object file or a program.
+fn compiled_by(file: &Path) -> Option<u32> {
+    version_in(&comment(file)?)
+}
+
+/// Whether rustc has compiled the user's code in a file. The runtime is Rust too, but names no compiler.
+pub fn has_rust(file: &Path) -> bool {
+    let names_rustc = |comment: Vec<u8>| memchr::memmem::find(&comment, b"rustc version").is_some();
+    file.extension().is_some_and(|extension| extension == "rlib") || comment(file).is_some_and(names_rustc)
 }
 
 #[cfg(test)]

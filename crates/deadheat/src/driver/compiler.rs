@@ -40,7 +40,7 @@ impl Compiler {
             Err(error) if std::env::var_os("DEADHEAT_CLANG").is_some_and(|name| !name.is_empty()) => return Err(error),
             Err(error) => return without_pass(Frontend::Gcc, Some("clang is not installed".into())).or(Err(error)),
         };
-        match llvm_parts::pass(&clang) {
+        match llvm_parts::pass(clang.major) {
             Ok(pass) => Ok(Compiler {
                 program: clang.path,
                 frontend: wanted,

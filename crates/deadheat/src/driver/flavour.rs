@@ -25,6 +25,7 @@ use super::clang::Clang;
 use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
 use super::link_record::{self, InputKind, LinkInput, LinkRecord};
+use super::llvm_parts::{self, Llvm, Unavailable};
 use super::rust::standard_library::Library;
 use super::error::DriverError;
 use super::language::Language;
@@ -76,7 +77,12 @@ pub fn symbolic(
     };
     let bytes = fs::read(program).map_err(file(program))?;
     let clang = Clang::for_bitcode(&[program.to_owned()])?;
-    let pass = super::llvm_parts::pass(&clang).map_err(|why| FlavourError::Compiler(why.to_string()))?;
+    let unavailable = |why: Unavailable| FlavourError::Compiler(why.to_string());
+    let pass = llvm_parts::pass(clang.major).map_err(unavailable)?;
+    let (generator, generator_pass) = match Llvm::of_newer_rustc(&[program.to_owned()], Some(&clang)) {
+        Some(llvm) => (llvm.code_generator().map_err(unavailable)?, llvm_parts::pass(llvm.major).map_err(unavailable)?),
+        None => (clang.path.clone(), pass.clone()),
+    };
     let parts = Parts { pass, ..Parts::find()? };
     // A flavour is as good as the plugin and the runtime that it was made with.
     let mut hash = Fnv::default();
@@ -123,7 +129,7 @@ pub fn symbolic(
         modules.extend(libraries.flat_map(|library| library.shared_generics()).map(Module::Shipped));
     }
     modules.extend(cxx_library::used_by(&elf).map(Module::CxxLibrary));
-    let mut compiler = Compiler::new(&clang.path, &parts.pass, touches, work.path());
+    let mut compiler = Compiler::new([&clang.path, &parts.pass], [&generator, &generator_pass], touches, work.path());
     compiler.is_quick = is_debug_rust;
     let mut objects = compiler.compile_all(&modules, jobs, report)?;
     for (n, shim) in record.inputs.iter().filter(|i| !i.contents.is_empty()).enumerate() {

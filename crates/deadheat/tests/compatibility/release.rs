@@ -32,6 +32,11 @@ impl Release {
         all
     }
 
+    /// Whether it is the release of this commit.
+    pub fn is(&self, commit: &str) -> bool {
+        self.0.ends_with(commit)
+    }
+
     /// The path of a fixture.
     pub fn file(&self, name: &str) -> PathBuf {
         self.0.join(name)

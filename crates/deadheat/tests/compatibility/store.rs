@@ -33,7 +33,7 @@ fn row_counts(place: &Place) -> [usize; 8] {
 }
 
 fn encoded_size(value: &impl Serialize) -> i64 {
-    postcard::to_allocvec(value).unwrap().len() as i64
+    postcard::to_vec(value).unwrap().len() as i64
 }
 
 #[test]
@@ -63,7 +63,11 @@ fn every_row_is_decoded_to_its_last_byte() {
         });
         assert_decoded("suspicions", &|program, input| {
             let candidates = store.suspicions(program, input).unwrap();
-            candidates.iter().map(|stored| stored.encode().len() as i64).sum()
+            match ["3e1c777", "adad0975", "af1d9ca2"].iter().any(|name| release.is(name)) {
+                true => candidates.iter().map(encoded_size).sum(),
+                // Later releases append the settings of the schedule.
+                false => candidates.iter().map(|stored| stored.encode().len() as i64).sum(),
+            }
         });
         assert_decoded("explorations", &|program, input| {
             let exploration: Option<KeptExploration> = store.exploration(program, input).unwrap();

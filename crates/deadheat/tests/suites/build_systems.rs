@@ -29,6 +29,14 @@ fn a_multi_configuration_generator_works_with_and_without_a_path() {
 }
 
 #[test]
+fn tests_that_only_a_debug_build_has_are_found() {
+    let project = Project::small_cmake(&format!("if(CMAKE_BUILD_TYPE STREQUAL Debug)\n{}endif()", cmake_test("lost")));
+    project.expect(1, &["test"]);
+    project.edit("lost.c", |source| source + "\n");
+    assert!(!project.expect(1, &["test"]).contains("has no tests"));
+}
+
+#[test]
 fn meson_keeps_assertions_and_builds_only_the_selected_test() {
     let project = Project::small(&[
         ("broken.c", "#include <absent.h>\n"),
@@ -38,7 +46,8 @@ fn meson_keeps_assertions_and_builds_only_the_selected_test() {
              test('lost', executable('lost', 'lost.c'))\ntest('broken', executable('broken', 'broken.c'))\n",
         ),
     ]);
-    assert!(project.expect(1, &["test", "--filter=lost"]).contains("--> lost.c:"));
+    let printed = project.expect(1, &["test", "--filter=lost"]);
+    assert!(printed.contains("lost.c:7:5") && !printed.contains("/builds/"), "{printed}");
     project.expect(1, &["verify", "F1"]);
 }
 

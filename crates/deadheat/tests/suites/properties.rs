@@ -54,8 +54,11 @@ fn ctest_properties_are_honoured() {
     assert_eq!(status, 0, "{output}");
 
     let status = |arguments: &[&str]| project.test(&[&["build", BUDGET], arguments].concat()).status;
-    assert_eq!(status(&["--filter=^(fails|passes)$"]), 0);
-    assert_eq!(status(&["--filter=^(fails|passes)$", "--require-complete"]), 3);
+    for red in ["fails", "missing", "needs_broken", "times_out"] {
+        assert_eq!(status(&[&format!("--filter=^({red}|passes)$")]), 3, "{red}");
+    }
+    assert_eq!(status(&["--filter=^(script|skips|passes)$"]), 0);
+    assert_eq!(status(&["--filter=^(script|passes)$", "--require-complete"]), 3);
     assert_eq!(status(&["--filter=^passes$", "--require-complete"]), 0);
     assert_eq!(project.test(&["build", BUDGET, "--label=racy"]).tests().count(), 1);
     assert_eq!(

@@ -215,6 +215,6 @@ fn a_search_continues_from_its_stored_state_and_estimates_its_size() {
         explorer.progress()
     );
     assert!(!explorer.jobs().is_empty(), "these jobs get no result");
-    let restored = postcard::from_bytes(&postcard::to_stdvec(&explorer).unwrap()).unwrap();
+    let restored = postcard::from_bytes(&postcard::to_vec(&explorer).unwrap()).unwrap();
     assert_eq!(explore(restored, &program, |_| {}).executions, 1024);
 }

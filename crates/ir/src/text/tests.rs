@@ -69,7 +69,7 @@ fn what_prints_parses_back_to_the_same() {
     let again = parse(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     assert_eq!(again.to_string(), text);
     assert_eq!(again.functions, module.functions);
-    let bytes = postcard::to_stdvec(&module).unwrap();
+    let bytes = postcard::to_vec(&module).unwrap();
     assert_eq!(postcard::from_bytes::<Module>(&bytes).unwrap(), module);
 }
 

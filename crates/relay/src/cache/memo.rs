@@ -214,7 +214,7 @@ impl Memo {
             instructions: self.identities.instructions(),
             results,
         };
-        let mut all = postcard::to_stdvec(&kept).ok()?;
+        let mut all = postcard::to_vec(&kept).ok()?;
         all.reserve_exact(end);
         for written in &written {
             all.extend_from_slice(match written {

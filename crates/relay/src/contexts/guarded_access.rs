@@ -73,7 +73,7 @@ pub struct Occurrence {
 }
 
 /// The accesses of a class.
-pub type Occurrences = SmallVec<[Occurrence; 1]>;
+pub type Occurrences = SmallVec<Occurrence, 1>;
 
 /// Occurrences that a class keeps; more are counted.
 pub const OCCURRENCES: usize = 16;

@@ -86,25 +86,12 @@ pub struct Step {
 }
 
 /// A root and the steps from it.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Path {
     /// Where it begins.
     pub root: Root,
     /// At least one step; between two of them something is loaded.
-    pub steps: SmallVec<[Step; 2]>,
-}
-
-/// Paths are copied all the time, and `SmallVec::clone` grows an empty vector through an iterator.
-impl Clone for Path {
-    #[inline]
-    fn clone(&self) -> Path {
-        let steps = match &self.steps[..] {
-            [only] => SmallVec::from_buf_and_len([only.clone(), Step::at(0)], 1),
-            [first, second] => SmallVec::from_buf([first.clone(), second.clone()]),
-            longer => SmallVec::from_vec(longer.to_vec()),
-        };
-        Path { root: self.root, steps }
-    }
+    pub steps: SmallVec<Step, 2>,
 }
 
 impl Step {

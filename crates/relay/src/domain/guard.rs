@@ -15,7 +15,7 @@ pub enum GuardName {
     /// One lock for the whole run.
     Absolute(Path),
     /// The lock so many bytes from the accessed address, and behind what is loaded there.
-    Relative(SmallVec<[Step; 2]>),
+    Relative(SmallVec<Step, 2>),
     /// The element, and the distance of elements of what is accessed.
     Element(Path, u64),
     /// Some element of an array of locks; which one cannot be told from the access. It keeps nobody out, but is held.
@@ -86,7 +86,7 @@ fn meant(lock: &Path, merged: &Path, address: &Path) -> Option<Path> {
 }
 
 /// The way from the accessed address to the lock, if both hang on the same pointer.
-fn relative(lock: &Path, address: &Path) -> Option<SmallVec<[Step; 2]>> {
+fn relative(lock: &Path, address: &Path) -> Option<SmallVec<Step, 2>> {
     let depth = address.steps.len();
     let same = lock.root == address.root
         && lock.steps.len() >= depth
@@ -96,7 +96,7 @@ fn relative(lock: &Path, address: &Path) -> Option<SmallVec<[Step; 2]>> {
     if !same || from.index != to.index {
         return None;
     }
-    let mut steps: SmallVec<[Step; 2]> = SmallVec::new();
+    let mut steps: SmallVec<Step, 2> = SmallVec::new();
     steps.push(Step::at(to.offset.wrapping_sub(from.offset)));
     steps.extend(lock.steps[depth..].iter().cloned());
     Some(steps)

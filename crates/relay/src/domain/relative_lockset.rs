@@ -137,7 +137,7 @@ impl Held for Change {
 pub struct RelativeLockset {
     changes: PathMap<Change>,
     /// Offsets in their objects of locks that may have been given back under distant names; sorted.
-    distant: SmallVec<[i64; 4]>,
+    distant: SmallVec<i64, 4>,
 }
 
 impl RelativeLockset {

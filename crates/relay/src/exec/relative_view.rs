@@ -286,7 +286,7 @@ impl<'a> Terms<'a> {
         let taken = way.changes().filter(|(_, change)| change.acquired || change.level > 0);
         let taken: Vec<Cow<'a, Path>> = taken.filter_map(|(lock, _)| self.lock(lock)).collect();
         let before = self.before.locks.changes().map(|(lock, _)| lock);
-        let may_be_held: SmallVec<[&Path; 8]> = before.chain(taken.iter().map(AsRef::as_ref)).collect();
+        let may_be_held: SmallVec<&Path, 8> = before.chain(taken.iter().map(AsRef::as_ref)).collect();
         let mut new = self.before.locks.clone();
         if may_be_held.is_empty() {
             return new;
@@ -467,14 +467,14 @@ impl<'a> Terms<'a> {
 }
 
 /// The operands of an instruction that may be addresses of what it accesses.
-fn operands(operation: &Operation) -> SmallVec<[Value; 4]> {
+fn operands(operation: &Operation) -> SmallVec<Value, 4> {
     match operation {
         Operation::Load { address, .. }
         | Operation::Store { address, .. }
         | Operation::ReadModifyWrite { address, .. }
         | Operation::CompareExchange { address, .. }
-        | Operation::MemoryFill { to: address, .. } => SmallVec::from_slice(&[*address]),
-        Operation::MemoryCopy { to, from, .. } => SmallVec::from_slice(&[*to, *from]),
+        | Operation::MemoryFill { to: address, .. } => SmallVec::from([*address]),
+        Operation::MemoryCopy { to, from, .. } => SmallVec::from([*to, *from]),
         Operation::Call { arguments, .. } => arguments.iter().copied().collect(),
         Operation::Assembly { operands, .. } => operands.iter().map(|o| o.value).collect(),
         _ => SmallVec::new(),

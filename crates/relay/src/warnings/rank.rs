@@ -48,7 +48,7 @@ pub struct Rank {
     /// It does not stand for its object: a likelier warning does, or something speaks for an order of its accesses.
     pub further: bool,
     /// What speaks for it and against it, most important first.
-    pub reasons: SmallVec<[&'static str; 8]>,
+    pub reasons: SmallVec<&'static str, 8>,
     /// RELAY's filters.
     pub filters: Filters,
 }

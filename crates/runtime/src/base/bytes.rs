@@ -102,7 +102,7 @@ unsafe extern "C" fn bcmp(a: *const c_void, b: *const c_void, n: usize) -> i32 {
 
 /// Length of a C string.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn strlen(text: *const u8) -> usize {
+unsafe extern "C" fn strlen(text: *const core::ffi::c_char) -> usize {
     let mut n = 0;
     // SAFETY: up to and including the terminator; volatile as above.
     while unsafe { text.add(n).read_volatile() } != 0 {
@@ -120,5 +120,5 @@ pub unsafe fn c_string<'a>(text: *const libc::c_char) -> &'a [u8] {
         return &[];
     }
     // SAFETY: the caller's promise.
-    unsafe { core::slice::from_raw_parts(text as *const u8, strlen(text as *const u8)) }
+    unsafe { core::slice::from_raw_parts(text as *const u8, strlen(text.cast())) }
 }

@@ -37,7 +37,7 @@ unsafe fn must_be_initialised(t: &Thread, a: u64) {
 unsafe fn take(t: &Thread, a: u64) -> bool {
     // SAFETY: a live semaphore; another process may share it, hence the atomic update.
     let taken = unsafe { word(a) }
-        .fetch_update(Relaxed, Relaxed, |v| (v > 0).then(|| v - 1))
+        .try_update(Relaxed, Relaxed, |v| (v > 0).then(|| v - 1))
         .is_ok();
     if taken {
         progress();

@@ -32,7 +32,7 @@ fn words(a: u64) -> &'static core::sync::atomic::AtomicU64 {
 /// Enters a read-write lock as a reader, if no writer holds it.
 pub fn enter_as_reader(a: u64) -> bool {
     words(a)
-        .fetch_update(Relaxed, Relaxed, |now| (now >> 32 == 0).then_some(now + 1))
+        .try_update(Relaxed, Relaxed, |now| (now >> 32 == 0).then_some(now + 1))
         .is_ok()
 }
 

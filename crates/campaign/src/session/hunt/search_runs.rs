@@ -90,7 +90,7 @@ impl<'a> SearchRuns<'a> {
             let plan = subject.plan(item, &findings.phase, &findings.races.trials);
             // The exhaustive search is stored as it stands.
             let hash = (!matches!(item, Item::Execute(_))).then(|| {
-                let item = postcard::to_stdvec(item).unwrap_or_default();
+                let item = postcard::to_vec(item).unwrap_or_default();
                 Fnv::default().bytes(&plan.encode()).bytes(&item).number()
             });
             (item, plan, hash, hash.and_then(|hash| self.journal.recall(hash)))

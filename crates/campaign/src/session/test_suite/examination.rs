@@ -163,12 +163,11 @@ impl Examination {
                     (_, Some(reason)) => self.fail(reason.clone(), first.output.clone()),
                     (_, None) => self.conclude_single_threaded(&mut first, test, options, common),
                 }
-                // A run that was stopped may still have shown a bug.
-                let was_stopped = first
-                    .detection
-                    .as_ref()
-                    .is_some_and(|detection| detection.was_stopped());
-                self.first = (first.next == Next::Hunt || was_stopped).then_some(first);
+                // A run that was stopped may still have shown a bug. If not, further runs would only wait as long again.
+                let has_shown_something = first.detection.as_ref().is_some_and(|detection| {
+                    detection.was_stopped() && (detection.has_flags() || !detection.first.records.misuses.is_empty())
+                });
+                self.first = (first.next == Next::Hunt || has_shown_something).then_some(first);
             }
         }
         if let Some(early) = &self.hunt {

@@ -36,17 +36,23 @@ static void note_threads(void) {
     close(log);
 }
 
+// deadheat's runtime intercepts dlsym, and would take this look-up for a program that bypasses it.
+static void *next_definition(const char *name) {
+    void *found = dh_register_module ? dlvsym(RTLD_NEXT, name, "GLIBC_2.34") : NULL;
+    return found ? found : dlsym(RTLD_NEXT, name);
+}
+
 int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*start)(void *), void *argument) {
     note_threads();
     static __typeof__(pthread_create) *_Atomic next;
-    if (!next) next = dlsym(RTLD_NEXT, "pthread_create");
+    if (!next) next = next_definition("pthread_create");
     return next(thread, attributes, start, argument);
 }
 
 int thrd_create(thrd_t *thread, thrd_start_t start, void *argument) {
     note_threads();
     static __typeof__(thrd_create) *_Atomic next;
-    if (!next) next = dlsym(RTLD_NEXT, "thrd_create");
+    if (!next) next = next_definition("thrd_create");
     return next(thread, start, argument);
 }
 

@@ -17,11 +17,8 @@ pub struct Switches {
 impl Switches {
     /// Appends the next switches of one process.
     pub(crate) fn append(&mut self, switches: &[Switch]) {
-        let size = postcard::experimental::serialized_size(switches).unwrap_or_default();
-        let (Some(first), Ok(bytes)) = (
-            switches.first(),
-            postcard::to_extend(switches, Vec::with_capacity(size)),
-        ) else {
+        let mut bytes = Vec::with_capacity(postcard::serialized_size(switches).unwrap_or_default());
+        let (Some(first), Ok(())) = (switches.first(), postcard::to_extend(switches, &mut bytes)) else {
             return;
         };
         let at = self.chunks.partition_point(|(process, _)| *process <= first.process);

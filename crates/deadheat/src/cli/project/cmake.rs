@@ -34,7 +34,16 @@ pub(super) fn build(steps: &Steps<'_>, change: Change, wanted: Wanted<'_>) -> Re
     };
     let mut model = read().map_err(failed)?;
     let mut tests = listed(steps, &model)?;
-    if tests.is_empty() {
+    // Some projects have tests only with an option, and some only in a debug build.
+    let debug = ["-DCMAKE_BUILD_TYPE=Debug".into()];
+    for is_debug in [false, true] {
+        if !tests.is_empty() || is_debug && steps.project.is_given("CMAKE_BUILD_TYPE") {
+            break;
+        }
+        if is_debug {
+            anstream::eprintln!("deadheat: the project has no tests, so it is configured with {}", debug[0]);
+            configure(steps, &debug)?;
+        }
         enable_tests(steps)?;
         model = read().map_err(failed)?;
         tests = listed(steps, &model)?;
@@ -76,13 +85,12 @@ pub(super) fn build(steps: &Steps<'_>, change: Change, wanted: Wanted<'_>) -> Re
 
 fn configure(steps: &Steps<'_>, more: &[String]) -> Result<(), Refusal> {
     let mut cmake = steps.command("cmake")?;
-    cmake.args([
-        "--no-warn-unused-cli",
-        "-B.",
-        &format!("-DCMAKE_BUILD_TYPE={CONFIGURATION}"),
-    ]);
+    cmake.args(["--no-warn-unused-cli", "-B."]);
+    if !steps.directory.join("CMakeCache.txt").exists() {
+        cmake.arg(format!("-DCMAKE_BUILD_TYPE={CONFIGURATION}"));
+    }
     for language in ["C", "CXX"] {
-        cmake.arg(format!("-DCMAKE_{language}_FLAGS_RELWITHDEBINFO=-O1 -g"));
+        cmake.args(["RELWITHDEBINFO", "DEBUG"].map(|kind| format!("-DCMAKE_{language}_FLAGS_{kind}=-O1 -g")));
         // For interprocedural optimisation CMake wants LLVM's own archiver, but deadheat's compiler makes plain objects.
         for tool in ["ar", "ranlib"] {
             let path = installation::which(tool.as_ref());

@@ -67,8 +67,10 @@ pub(super) enum Module<'a> {
 }
 
 pub(super) struct Compiler<'a> {
-    clang: &'a Path,
-    pass: &'a Path,
+    /// The clang that compiles C++, and its pass.
+    for_source: [&'a Path; 2],
+    /// The program that compiles bitcode, and its pass.
+    for_bitcode: [&'a Path; 2],
     touches: bool,
     /// Whether to skip optimisation, which is most of the time. An object serves either way, so the cache ignores this.
     pub is_quick: bool,
@@ -82,20 +84,21 @@ fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> FlavourError {
 }
 
 impl<'a> Compiler<'a> {
-    pub(super) fn new(clang: &'a Path, pass: &'a Path, touches: bool, work: &'a Path) -> Compiler<'a> {
+    pub(super) fn new(for_source: [&'a Path; 2], for_bitcode: [&'a Path; 2], touches: bool, work: &'a Path) -> Compiler<'a> {
         let usable = || {
             let directory = cache::directory()?.join("symbolic");
             fs::create_dir_all(&directory)?;
             tempfile::tempfile_in(&directory)?;
             let mut hash = Fnv::default();
             hash.bytes(&[touches.into()]).text(&FLAGS.concat());
-            super::stamp(clang, &mut hash)?;
-            super::stamp(pass, &mut hash)?;
+            for file in for_source.into_iter().chain(for_bitcode) {
+                super::stamp(file, &mut hash)?;
+            }
             std::io::Result::Ok((directory, hash.number()))
         };
         Compiler {
-            clang,
-            pass,
+            for_source,
+            for_bitcode,
             touches,
             is_quick: false,
             work,
@@ -154,7 +157,7 @@ impl<'a> Compiler<'a> {
             Module::Bitcode(frame) if frame.len() < MIN_CACHED => return None,
             Module::Bitcode(frame) => hash.bytes(frame),
             Module::Shipped(bitcode) => hash.bytes(bitcode),
-            Module::CxxLibrary(library) => hash.text(cxx_library::SOURCE).text(&library.version(self.clang)),
+            Module::CxxLibrary(library) => hash.text(cxx_library::SOURCE).text(&library.version(self.for_source[0])),
         };
         Some(directory.join(format!("{}.o", hash.hex())))
     }
@@ -167,13 +170,17 @@ impl<'a> Compiler<'a> {
         if object.exists() {
             return Ok(());
         }
-        let mut command = Command::new(self.clang);
+        let [program, pass] = match module {
+            Module::CxxLibrary(_) => self.for_source,
+            Module::Bitcode(_) | Module::Shipped(_) => self.for_bitcode,
+        };
+        let mut command = Command::new(program);
         let mut plugin = OsString::from("-fpass-plugin=");
-        plugin.push(self.pass);
+        plugin.push(pass);
         command
             .arg(plugin)
             .args(["-Xclang", "-load", "-Xclang"])
-            .arg(self.pass)
+            .arg(pass)
             .args(FLAGS);
         if self.touches {
             command.args(["-mllvm", "-deadheat-touches"]);

@@ -75,7 +75,7 @@ impl Record {
     fn save(&self, directory: &Path) -> io::Result<()> {
         fs::write(
             directory.join(RECORD),
-            postcard::to_allocvec(self).map_err(io::Error::other)?,
+            postcard::to_vec(self).map_err(io::Error::other)?,
         )
     }
 

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::WITH_SITES;
 use super::standard_library::Library;
-use super::toolchain::Plugin;
-use crate::driver::clang::PREBUILT;
+use super::toolchain::{Plugin, Toolchain};
+use crate::driver::llvm_parts::Llvm;
 use crate::driver::installation;
 use crate::driver::error::DriverError;
 use crate::driver::{invoke, response_file};
@@ -19,6 +19,8 @@ use crate::driver::language::Language;
 
 /// The variable in which the linker gets the major version of rustc's LLVM.
 pub const LLVM_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM";
+/// The variable in which it gets the path of that LLVM's library.
+pub const LIBRARY_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM_LIBRARY";
 
 /// Becomes clang. Returns only if that fails.
 pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
@@ -27,7 +29,11 @@ pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
     words.retain(|word| word != WITH_SITES);
     if words.len() != before {
         let major = std::env::var(LLVM_VARIABLE).ok().and_then(|major| major.parse().ok());
-        let plugin = Plugin::of(major.unwrap_or(PREBUILT)).map_err(|why| DriverError::NoClang(why.to_string()))?;
+        let plugin = match major.zip(std::env::var_os(LIBRARY_VARIABLE)) {
+            Some((major, library)) => Plugin::of(Llvm { major, library: library.into() }),
+            None => Toolchain::of(&super::rustc()?)?.plugin(),
+        };
+        let plugin = plugin.map_err(|why| DriverError::NoClang(why.to_string()))?;
         words = with_sites(words, &plugin)?;
         if !words.iter().any(|word| word.as_bytes().starts_with(b"-fuse-ld")) && has_lld() {
             words.push("-fuse-ld=lld".into());

@@ -25,7 +25,7 @@ use super::error::DriverError;
 use super::frontend::Frontend;
 use super::installation::{self, Parts};
 use command_line::RustcLine;
-use toolchain::{Sites, Toolchain};
+use toolchain::{Plugin, Sites, Toolchain};
 
 /// Compiles Rust: replaces this process by rustc, or says why not.
 pub fn compile(arguments: &[OsString]) -> ExitCode {
@@ -78,7 +78,9 @@ fn run(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let mut command = Command::new(&rustc);
     command.args(super::prefix_map::of_private_build().map(|mapping| format!("--remap-path-prefix={mapping}")));
     command.args(&words);
-    command.envs(plugin.map(|plugin| (link::LLVM_VARIABLE, plugin.clang.major.to_string())));
+    if let Some(Plugin { llvm, .. }) = plugin {
+        command.env(link::LLVM_VARIABLE, llvm.major.to_string()).env(link::LIBRARY_VARIABLE, llvm.library);
+    }
     // The plugin's option is one of those that rustc keeps to itself; language features stay as they were.
     command.env("RUSTC_BOOTSTRAP", "1");
     if std::env::var_os("RUSTC_BOOTSTRAP").is_none() {
@@ -140,11 +142,11 @@ fn is_rustc(word: &OsStr) -> bool {
 }
 
 /// The user's rustc: `$RUSTC`, else the one on the path.
-fn rustc() -> Result<PathBuf, DriverError> {
+pub(super) fn rustc() -> Result<PathBuf, DriverError> {
     let name = std::env::var_os("RUSTC").filter(|n| !n.is_empty());
     let name = name.unwrap_or_else(|| "rustc".into());
     installation::which(&name)
-        .ok_or_else(|| DriverError::NoRustc(format!("{} is not on the path: install Rust 1.95", name.display())))
+        .ok_or_else(|| DriverError::NoRustc(format!("{} is not on the path: install Rust 1.100", name.display())))
 }
 
 /// This program under the linker's name.

@@ -1,7 +1,7 @@
 //! Rust's standard library with sites, made from the bitcode that toolchains ship.
 //!
 //! The libraries of a toolchain keep the bitcode of each object (`.llvmbc`) for link-time optimisation. Here
-//! it goes through clang with the pass plugin once more, so that what is not instantiated in the user's crates
+//! it goes through the toolchain's own LLVM with the pass plugin once more, so that what is not instantiated in the user's crates
 //! (the slow paths of mutexes, condition variables, parking, once cells, channels' wakers) is watched like the
 //! user's own code. No source, no nightly compiler, no change to the toolchain: the objects lie in a cache, by
 //! the library's name (which holds a hash), its size, and the pass plugin that made them.
@@ -172,27 +172,17 @@ fn members(data: &[u8]) -> Option<Vec<Member<'_>>> {
 
 /// One module, optimised already: the pass plugin at the end of a short pipeline.
 fn compile(bitcode: &[u8], output: &Path, library: &Path, plugin: &Plugin) -> Result<(), DriverError> {
-    let clang = &plugin.clang.path;
+    let generator = &plugin.llvm.code_generator().map_err(|why| DriverError::Refused(why.to_string()))?;
     let failed = |source| DriverError::Start {
-        program: clang.clone(),
+        program: generator.clone(),
         source,
     };
     let mut input = tempfile::Builder::new().suffix(".bc").tempfile().map_err(failed)?;
     input.write_all(bitcode).map_err(failed)?;
     let mut option = std::ffi::OsString::from("-fpass-plugin=");
     option.push(&plugin.pass);
-    let mut command = Command::new(clang);
-    command.args([
-        "--target=x86_64-unknown-linux-gnu",
-        "-x",
-        "ir",
-        "-c",
-        "-O1",
-        "-g",
-        "-fPIC",
-    ]);
-    command.args(["-fno-omit-frame-pointer", "-mllvm", "-enable-shrink-wrap=false"]);
-    command.args(["-ffunction-sections", "-fdata-sections", "-Wno-override-module"]);
+    let mut command = Command::new(generator);
+    command.args(["-O1", "-mllvm", "-enable-shrink-wrap=false"]);
     command.arg(option).arg(input.path()).arg("-o").arg(output);
     let made = command.stdin(Stdio::null()).output().map_err(failed)?;
     match made.status.success() {

@@ -7,26 +7,21 @@ use super::command_line::TARGET;
 use crate::driver::error::DriverError;
 use crate::driver::clang::{Clang, SUPPORTED};
 use crate::driver::frontend::Frontend;
-use crate::driver::llvm_parts::{self, Unavailable};
+use crate::driver::llvm_parts::{self, Llvm, Unavailable};
 
-/// The pass for a toolchain, and the clang that instruments its standard library with it.
+/// The pass for a toolchain, and the LLVM that instruments its standard library with it.
 #[derive(Clone, Debug)]
 pub struct Plugin {
-    /// A clang of the toolchain's version of LLVM.
-    pub clang: Clang,
+    /// The toolchain's LLVM.
+    pub llvm: Llvm,
     /// The pass.
     pub pass: PathBuf,
 }
 
 impl Plugin {
-    /// The one for a major version of LLVM.
-    pub fn of(major: u32) -> Result<Plugin, Unavailable> {
-        if !SUPPORTED.contains(&major) {
-            return Err(Unavailable::Unsupported(major));
-        }
-        let clang = Clang::of_version(major).ok_or(Unavailable::NoHeaders(major))?;
-        let pass = llvm_parts::pass(&clang)?;
-        Ok(Plugin { clang, pass })
+    /// The one for an LLVM.
+    pub fn of(llvm: Llvm) -> Result<Plugin, Unavailable> {
+        Ok(Plugin { pass: llvm_parts::pass(llvm.major)?, llvm })
     }
 }
 
@@ -50,7 +45,7 @@ pub enum Sites {
 /// A toolchain, from what its rustc says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Toolchain {
-    /// Release, for example `1.95.0`.
+    /// Release, for example `1.100.0`.
     pub release: String,
     /// The machine that it runs on.
     pub host: String,
@@ -97,10 +92,20 @@ impl Toolchain {
 
     /// The pass that it can load.
     pub fn plugin(&self) -> Result<Plugin, Unavailable> {
+        Plugin::of(self.llvm_library()?)
+    }
+
+    /// The LLVM that it ships. A distribution's rustc has none, and uses that of the distribution's clang.
+    pub fn llvm_library(&self) -> Result<Llvm, Unavailable> {
         let mut numbers = self.llvm.split('.').map(|number| number.parse().unwrap_or(0));
         match (numbers.next().unwrap_or(0), numbers.next()) {
             // Releases of LLVM have the minor version 1. Others have another binary interface.
-            (major, Some(1)) => Plugin::of(major),
+            (major, Some(1)) if SUPPORTED.contains(&major) => {
+                let files = std::fs::read_dir(self.libraries.ancestors().nth(3).unwrap_or(&self.libraries));
+                let is_llvm = |file: &std::fs::DirEntry| file.file_name().to_string_lossy().starts_with(&format!("libLLVM.so.{major}."));
+                let own = files.into_iter().flatten().flatten().find(is_llvm).map(|file| Llvm { major, library: file.path() });
+                own.or_else(|| Some(Llvm::of_clang(&Clang::of_version(major)?))).ok_or(Unavailable::NoHeaders(major))
+            }
             (major, _) => Err(Unavailable::Unsupported(major)),
         }
     }
@@ -114,8 +119,7 @@ impl Toolchain {
                 checks_abi: minor >= CHECKS_ABI,
             }),
             _ => Err(DriverError::NoRustc(format!(
-                "rustc {} is too old: deadheat needs 1.{EXTERNAL_RUNTIME}, and does best with LLVM 22. \
-                 For example: rustup toolchain install 1.95.0; cargo +1.95.0 deadheat …",
+                "rustc {} is too old: deadheat needs 1.{EXTERNAL_RUNTIME}, and does best with 1.100. To update it: rustup update stable",
                 self.release
             ))),
         }

@@ -186,9 +186,9 @@ impl Identities {
     /// A value with names in the place of numbers: a table of them, and the value.
     pub(super) fn write(self: &Arc<Self>, value: &impl Serialize) -> Option<Vec<u8>> {
         CURRENT.set(Some(Names::of(self)));
-        let (written, table) = stable_names::with(self.clone(), Vec::new(), || postcard::to_stdvec(value));
+        let (written, table) = stable_names::with(self.clone(), Vec::new(), || postcard::to_vec(value));
         CURRENT.set(None);
-        let mut all = postcard::to_stdvec(&table).ok()?;
+        let mut all = postcard::to_vec(&table).ok()?;
         all.extend(written.ok()?);
         Some(all)
     }
