@@ -10,7 +10,8 @@ use std::process::Command;
 
 use crate::{layout, process};
 
-const SOURCE: &str = "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian sid main\n";
+const SOURCE: &str =
+    "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian sid main\n";
 
 /// The directories with the headers of this version of LLVM: `$LLVM_<N>_INCLUDE`, the installed ones, or downloaded ones.
 pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
@@ -18,14 +19,21 @@ pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
     if let Some(named) = std::env::var_os(&variable) {
         return Ok(vec![named.into()]);
     }
-    let below = |root: &Path| vec![root.join(format!("usr/include/llvm-{major}")), root.join(format!("usr/include/llvm-c-{major}"))];
+    let below = |root: &Path| {
+        vec![
+            root.join(format!("usr/include/llvm-{major}")),
+            root.join(format!("usr/include/llvm-c-{major}")),
+        ]
+    };
     let has_headers = |root: &Path| below(root)[0].join("llvm/IR/Module.h").is_file();
     let unpacked = layout::target().join(format!("llvm-{major}-headers"));
     if has_headers(Path::new("/")) {
         return Ok(below(Path::new("/")));
     }
     if !has_headers(&unpacked) {
-        let failed = |error| format!("the headers of LLVM {major} cannot be downloaded ({error}); name their directory in {variable}");
+        let failed = |error| {
+            format!("the headers of LLVM {major} cannot be downloaded ({error}); name their directory in {variable}")
+        };
         download(major, &unpacked).map_err(failed)?;
     }
     Ok(below(&unpacked))
@@ -37,7 +45,12 @@ fn download(major: u32, unpacked: &Path) -> Result<(), Box<dyn Error>> {
     fs::write(work.join("sources.list"), SOURCE)?;
     let apt = |arguments: &[&str]| {
         let mut apt = Command::new("apt-get");
-        for (option, file) in [("Etc::SourceList", "sources.list"), ("Etc::SourceParts", "none"), ("State::Lists", "lists"), ("Cache", "")] {
+        for (option, file) in [
+            ("Etc::SourceList", "sources.list"),
+            ("Etc::SourceParts", "none"),
+            ("State::Lists", "lists"),
+            ("Cache", ""),
+        ] {
             apt.arg(format!("-oDir::{option}={}", work.join(file).display()));
         }
         apt.args(["-qq", "-oAcquire::Languages=none"]);

@@ -27,22 +27,45 @@ const CRATES: [(&str, &[&str]); 2] = [
 /// current rustc. The pass and the worker for version 22 are installed whole.
 const COMPILED: [(u32, &[&str]); 2] = [
     (22, &["pass/cpp/code_generator.cc"]),
-    (23, &["pass/cpp/all.cc", "pass/cpp/c_api.cc", "pass/cpp/code_generator.cc", "lowering/cpp/main.cc"]),
+    (
+        23,
+        &[
+            "pass/cpp/all.cc",
+            "pass/cpp/c_api.cc",
+            "pass/cpp/code_generator.cc",
+            "lowering/cpp/main.cc",
+        ],
+    ),
 ];
 
 /// Compiles the C++ sources into a folder for each version of LLVM, unless their objects are up to date.
 pub fn compile(dist: &Path) -> Outcome {
     let time = |file: &Path| file.metadata().and_then(|file| file.modified()).ok();
     for (major, sources) in COMPILED {
-        let (cache, folder) = (layout::target().join(format!("llvm-{major}")), dist.join(part::LLVM_SOURCES).join(major.to_string()));
+        let (cache, folder) = (
+            layout::target().join(format!("llvm-{major}")),
+            dist.join(part::LLVM_SOURCES).join(major.to_string()),
+        );
         fs::create_dir_all(&cache)?;
         fs::create_dir_all(&folder)?;
         for source in sources.iter().map(|source| layout::root().join("crates").join(source)) {
             let name = source.with_extension("o").file_name().unwrap_or_default().to_owned();
-            let newest = fs::read_dir(source.with_file_name(""))?.flatten().map(|file| time(&file.path())).max();
+            let newest = fs::read_dir(source.with_file_name(""))?
+                .flatten()
+                .map(|file| time(&file.path()))
+                .max();
             if time(&cache.join(&name)) <= newest.flatten() {
                 let mut clang = Command::new("clang++-22");
-                clang.args(["-std=c++17", "-O1", "-w", "-fPIC", "-fno-rtti", "-fno-exceptions", "-fvisibility=hidden", "-c"]);
+                clang.args([
+                    "-std=c++17",
+                    "-O1",
+                    "-w",
+                    "-fPIC",
+                    "-fno-rtti",
+                    "-fno-exceptions",
+                    "-fvisibility=hidden",
+                    "-c",
+                ]);
                 for directory in llvm_headers::directories(major)? {
                     clang.arg("-isystem").arg(directory);
                 }

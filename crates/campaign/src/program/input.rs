@@ -190,7 +190,9 @@ impl Input {
     pub fn missing_variables(&self) -> Vec<String> {
         let is_missing = |(name, value): &&(Vec<u8>, Vec<u8>)| is_withheld(value) && withheld::current(name).is_none();
         let missing = self.environment.iter().filter(is_missing);
-        missing.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect()
+        missing
+            .map(|(name, _)| String::from_utf8_lossy(name).into_owned())
+            .collect()
     }
 
     /// `restored` gives the value of a withheld variable from its name and its length.

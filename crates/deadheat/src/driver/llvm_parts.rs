@@ -60,7 +60,10 @@ impl Llvm {
     /// The library beside a clang.
     pub fn of_clang(clang: &Clang) -> Llvm {
         let (major, prefix) = (clang.major, clang.prefix().unwrap_or_default());
-        Llvm { major, library: prefix.join(format!("lib/libLLVM-{major}.so")) }
+        Llvm {
+            major,
+            library: prefix.join(format!("lib/libLLVM-{major}.so")),
+        }
     }
 
     /// The library of the user's rustc, if these files have Rust code whose bitcode the clang cannot read.
@@ -72,12 +75,23 @@ impl Llvm {
 
     /// The program that compiles bitcode with the pass. It takes clang's options.
     pub fn code_generator(&self) -> Result<PathBuf, Unavailable> {
-        part(self.major, "deadheat-code-generator", &["code_generator.cc"], self.linking())
+        part(
+            self.major,
+            "deadheat-code-generator",
+            &["code_generator.cc"],
+            self.linking(),
+        )
     }
 
     fn linking(&self) -> Vec<OsString> {
         let directory = self.library.with_file_name("").into();
-        vec![self.library.clone().into(), "-Xlinker".into(), "-rpath".into(), "-Xlinker".into(), directory]
+        vec![
+            self.library.clone().into(),
+            "-Xlinker".into(),
+            "-rpath".into(),
+            "-Xlinker".into(),
+            directory,
+        ]
     }
 }
 
@@ -87,7 +101,8 @@ pub fn worker(files: &[PathBuf]) -> PathBuf {
     let clang = Clang::for_bitcode(files).ok();
     let llvm = Llvm::of_newer_rustc(files, clang.as_ref()).or(clang.as_ref().map(Llvm::of_clang));
     // LLVM reads the bitcode of older versions.
-    let needs_own = |llvm: &Llvm| llvm.major > PREBUILT || llvm.major < PREBUILT && Clang::of_version(PREBUILT).is_none();
+    let needs_own =
+        |llvm: &Llvm| llvm.major > PREBUILT || llvm.major < PREBUILT && Clang::of_version(PREBUILT).is_none();
     let built = llvm.filter(needs_own).and_then(|llvm| {
         let linking = [vec![WRAPPED.into()], llvm.linking()].concat();
         let built = part(llvm.major, NAME, &["c_api.cc", "main.cc", "lowering.o"], linking);
@@ -102,9 +117,17 @@ fn part(major: u32, name: &str, inputs: &[&str], linking: Vec<OsString>) -> Resu
         return Err(Unavailable::Unsupported(major));
     }
     let sources = installation::directory().join("llvm");
-    let compiled = |input: &&str| Some(sources.join(major.to_string()).join(input).with_extension("o")).filter(|object| object.exists());
-    let inputs = Vec::from_iter(inputs.iter().map(|input| compiled(input).unwrap_or_else(|| sources.join(input))));
-    let needs_headers = inputs.iter().any(|input| input.extension().is_some_and(|extension| extension == "cc"));
+    let compiled = |input: &&str| {
+        Some(sources.join(major.to_string()).join(input).with_extension("o")).filter(|object| object.exists())
+    };
+    let inputs = Vec::from_iter(
+        inputs
+            .iter()
+            .map(|input| compiled(input).unwrap_or_else(|| sources.join(input))),
+    );
+    let needs_headers = inputs
+        .iter()
+        .any(|input| input.extension().is_some_and(|extension| extension == "cc"));
     let clang = Clang::of_version(major).or_else(|| Clang::find().ok().filter(|_| !needs_headers));
     let clang = clang.ok_or(Unavailable::NoHeaders(major))?;
     let headers = clang.prefix().unwrap_or_default().join("include");
@@ -116,7 +139,15 @@ fn part(major: u32, name: &str, inputs: &[&str], linking: Vec<OsString>) -> Resu
         command.arg("--driver-mode=g++");
         if needs_headers {
             eprintln!("deadheat: building {name} for LLVM {major}, once; this takes about half a minute");
-            command.args(["-std=c++17", "-O1", "-w", "-fPIC", "-fno-rtti", "-fno-exceptions", "-fvisibility=hidden"]);
+            command.args([
+                "-std=c++17",
+                "-O1",
+                "-w",
+                "-fPIC",
+                "-fno-rtti",
+                "-fno-exceptions",
+                "-fvisibility=hidden",
+            ]);
             command.arg("-isystem").arg(&headers);
         }
         command.args(&inputs).args(&linking).args(["-ldl", "-pthread", "-o"]);

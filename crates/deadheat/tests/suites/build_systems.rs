@@ -30,7 +30,10 @@ fn a_multi_configuration_generator_works_with_and_without_a_path() {
 
 #[test]
 fn tests_that_only_a_debug_build_has_are_found() {
-    let project = Project::small_cmake(&format!("if(CMAKE_BUILD_TYPE STREQUAL Debug)\n{}endif()", cmake_test("lost")));
+    let project = Project::small_cmake(&format!(
+        "if(CMAKE_BUILD_TYPE STREQUAL Debug)\n{}endif()",
+        cmake_test("lost")
+    ));
     project.expect(1, &["test"]);
     project.edit("lost.c", |source| source + "\n");
     assert!(!project.expect(1, &["test"]).contains("has no tests"));
@@ -47,7 +50,10 @@ fn meson_keeps_assertions_and_builds_only_the_selected_test() {
         ),
     ]);
     let printed = project.expect(1, &["test", "--filter=lost"]);
-    assert!(printed.contains("lost.c:7:5") && !printed.contains("/builds/"), "{printed}");
+    assert!(
+        printed.contains("lost.c:7:5") && !printed.contains("/builds/"),
+        "{printed}"
+    );
     project.expect(1, &["verify", "F1"]);
 }
 

@@ -128,7 +128,11 @@ fn check_fault(project: &Project, harness: Harness, fault: &str, at: usize) {
     build(project, harness, fault, at);
     let report = match harness {
         // The usual command accepts every exit status, and so would deadheat.
-        Harness::Command => project.test(&[BUDGET, "--command", "for n in 1 2 3; do ./t $n || failed=1; done; test -z $failed"]),
+        Harness::Command => project.test(&[
+            BUDGET,
+            "--command",
+            "for n in 1 2 3; do ./t $n || failed=1; done; test -z $failed",
+        ]),
         _ => run(project, harness),
     };
     let context = format!("{fault} in test {at} of {harness:?}: {report:#?}");

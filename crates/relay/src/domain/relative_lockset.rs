@@ -246,7 +246,9 @@ impl RelativeLockset {
             return false;
         }
         let is_constant = |path: &Path| path.is_constant() && !path.loads();
-        let released = self.changes().filter(|(path, c)| !is_constant(path) && (c.released || c.level < 0));
+        let released = self
+            .changes()
+            .filter(|(path, c)| !is_constant(path) && (c.released || c.level < 0));
         let offsets: Vec<i64> = released.map(|(path, _)| path.last().offset).collect();
         offsets.into_iter().for_each(|offset| self.add_distant(offset));
         self.changes.retain(|path, _| is_constant(path));

@@ -80,7 +80,9 @@ unsafe extern "C" fn memcmp(a: *const c_void, b: *const c_void, n: usize) -> i32
     let (a, b) = (a as *const u8, b as *const u8);
     let mut equal = 0;
     // SAFETY: whole words below n.
-    while equal + 8 <= n && unsafe { a.add(equal).cast::<u64>().read_unaligned() == b.add(equal).cast::<u64>().read_unaligned() } {
+    while equal + 8 <= n
+        && unsafe { a.add(equal).cast::<u64>().read_unaligned() == b.add(equal).cast::<u64>().read_unaligned() }
+    {
         equal += 8;
     }
     for i in equal..n {

@@ -41,7 +41,10 @@ pub(super) fn build(steps: &Steps<'_>, change: Change, wanted: Wanted<'_>) -> Re
             break;
         }
         if is_debug {
-            anstream::eprintln!("deadheat: the project has no tests, so it is configured with {}", debug[0]);
+            anstream::eprintln!(
+                "deadheat: the project has no tests, so it is configured with {}",
+                debug[0]
+            );
             configure(steps, &debug)?;
         }
         enable_tests(steps)?;

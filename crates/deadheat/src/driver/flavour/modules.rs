@@ -84,7 +84,12 @@ fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> FlavourError {
 }
 
 impl<'a> Compiler<'a> {
-    pub(super) fn new(for_source: [&'a Path; 2], for_bitcode: [&'a Path; 2], touches: bool, work: &'a Path) -> Compiler<'a> {
+    pub(super) fn new(
+        for_source: [&'a Path; 2],
+        for_bitcode: [&'a Path; 2],
+        touches: bool,
+        work: &'a Path,
+    ) -> Compiler<'a> {
         let usable = || {
             let directory = cache::directory()?.join("symbolic");
             fs::create_dir_all(&directory)?;
@@ -157,7 +162,9 @@ impl<'a> Compiler<'a> {
             Module::Bitcode(frame) if frame.len() < MIN_CACHED => return None,
             Module::Bitcode(frame) => hash.bytes(frame),
             Module::Shipped(bitcode) => hash.bytes(bitcode),
-            Module::CxxLibrary(library) => hash.text(cxx_library::SOURCE).text(&library.version(self.for_source[0])),
+            Module::CxxLibrary(library) => hash
+                .text(cxx_library::SOURCE)
+                .text(&library.version(self.for_source[0])),
         };
         Some(directory.join(format!("{}.o", hash.hex())))
     }
