@@ -26,6 +26,7 @@ pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;
 pub mod user_cache;
+pub mod variables;
 pub(crate) mod watch;
 pub(crate) mod worker;
 pub(crate) mod working_copy;

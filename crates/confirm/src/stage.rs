@@ -18,7 +18,7 @@ mod serving;
 mod shared_files;
 mod traced;
 pub mod usage;
-pub mod variables;
+mod variables;
 mod watching;
 pub mod workers;
 
@@ -143,7 +143,7 @@ pub struct Stage {
     /// The code, files and variables that the runs used.
     usage: Mutex<usage::Usage>,
     /// The variables that they asked for by name. Unlike the usage, it is kept up when something escapes control.
-    variables: Mutex<variables::VariableNames>,
+    variables: Mutex<crate::run::variables::VariableNames>,
     specifications: serial::Specifications,
 }
 

@@ -134,7 +134,7 @@ impl Execution<'_> {
                 left: &call.arguments,
                 ledger,
             };
-            let body = Some(&self.definition.bodies[call.operation]).filter(|_| !call.is_omitted);
+            let body = (!call.is_omitted).then_some(&self.definition.bodies[call.operation]);
             let result = catch_unwind(AssertUnwindSafe(|| body?(holdings, &mut numbers)));
             let released = covered
                 .iter()

@@ -14,7 +14,7 @@ use crate::program::input::{Input, hash_file};
 use crate::program::withheld::is_withheld;
 use crate::store::Execution;
 use crate::store::replay::pair_shown;
-use deadheat_confirm::stage::variables::expanded_names;
+use deadheat_confirm::run::variables::expanded_names;
 use deadheat_confirm::{Program, Ready, Records, Run, Stage, StageOptions};
 use deadheat_report::Finding;
 use deadheat_report::text_file;

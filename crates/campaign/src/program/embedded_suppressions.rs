@@ -131,7 +131,7 @@ fn result_of<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, name: &str) -> Resul
 /// The string whose address a short function loads, if there is exactly one.
 fn returned_string<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, size: u64) -> Option<String> {
     let code = bytes_at(elf, address, &[SectionKind::Text])?.get(..size as usize)?;
-    let code = Some(code).filter(|_| size <= MAX_FUNCTION_BYTES)?;
+    let code = (size <= MAX_FUNCTION_BYTES).then_some(code)?;
     let mut strings = BTreeSet::new();
     for (end, instruction) in (address + 7..).zip(code.windows(7)) {
         // `lea` or `mov` of a 64-bit register from an operand that is relative to the next instruction.

@@ -6,7 +6,7 @@
 //!
 //! A later command takes a withheld value from its own environment.
 
-use deadheat_confirm::stage::variables::VariableNames;
+use deadheat_confirm::run::variables::VariableNames;
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};

@@ -82,7 +82,7 @@ mod tests {
     fn a_result_is_recalled_only_after_the_eventful_runs_before_it() {
         let mut journal = Journal::default();
         for plan in 1..=4 {
-            journal.record(plan, Some(&Uneventful::default()).filter(|_| plan != 2));
+            journal.record(plan, (plan != 2).then_some(&Uneventful::default()));
         }
         let mut journal = journal.finish().unwrap();
         let known = [3, 1, 9, 2, 4, 3].map(|plan| journal.recall(plan).is_some());

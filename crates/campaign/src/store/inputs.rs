@@ -5,7 +5,7 @@
 use super::{Store, StoreError, key};
 use crate::program::input::Input;
 use crate::program::withheld::{self, is_withheld};
-use deadheat_confirm::stage::variables::VariableNames;
+use deadheat_confirm::run::variables::VariableNames;
 use rusqlite::{OptionalExtension, params};
 use std::collections::BTreeSet;
 

@@ -201,7 +201,9 @@ mod tests {
                 step: point,
                 thread: thread(word),
                 kind,
-                object: Some((ObjectKind::Mutex, ObjectId { address, generation })).filter(|_| access.is_none()),
+                object: access
+                    .is_none()
+                    .then_some((ObjectKind::Mutex, ObjectId { address, generation })),
                 access: access.map(|kind| Access {
                     thread: thread(word),
                     site: SiteId {

@@ -51,7 +51,7 @@ Examples:
   deadheat test --command 'make check'            builds with deadheat; any harness
   CC=deadheat-cc CXX=deadheat-c++ cmake -B build && cmake --build build
   deadheat test build                             every test of a CMake or Meson build
-  deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or doctest executable
+  deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or Boost.Test executable
   deadheat test . -p queue                        a cargo workspace; also: cargo deadheat test
   deadheat test --pytest --threads 2 tests        a Python extension's pytest suite
   deadheat test build --total-budget 10m --format junit -o deadheat.xml

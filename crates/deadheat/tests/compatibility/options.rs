@@ -38,14 +38,19 @@ fn values(command: &str, placeholder: &str) -> &'static [&'static str] {
 #[test]
 fn every_option_is_parsed() {
     let place = Place::new("compatibility-options");
+    let (status, output) = place.run(&["hunt", "--search", "no-such-order", "--help"]);
+    assert_eq!(status, 2, "`--help` must not hide a wrong value: {output}");
+    // Each release is tried by itself, since two names of one option cannot stand in one command line.
+    for release in Release::all() {
+        assert_options_are_parsed(&place, &std::fs::read_to_string(release.file("options.txt")).unwrap());
+    }
+}
+
+fn assert_options_are_parsed(place: &Place, all: &str) {
     let assert_parsed = |words: &[&str]| {
         let (status, output) = place.run(&[words, &["--help"]].concat());
         assert_eq!(status, 0, "{words:?}: {output}");
     };
-    let (status, output) = place.run(&["hunt", "--search", "no-such-order", "--help"]);
-    assert_eq!(status, 2, "`--help` must not hide a wrong value: {output}");
-    let read = |release: &Release| std::fs::read_to_string(release.file("options.txt")).unwrap();
-    let all: String = Release::all().iter().map(read).collect();
     // One command line has the nth value of every long option. A short option would repeat its long form.
     let mut lines = BTreeMap::<_, Vec<&str>>::new();
     for line in BTreeSet::from_iter(all.lines()) {

@@ -38,6 +38,7 @@ impl Place {
     /// Writes a file in it.
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.join(name);
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         std::fs::write(&path, text).expect("a file");
         path
     }

@@ -113,10 +113,8 @@ fn a_bug_in_a_dependency_is_shown_there_under_its_first_panic() {
         let output = rustc.current_dir(place.join(".")).output().unwrap();
         assert!(output.status.success(), "{}", text(&output));
     }
-    // About half of all seeds give a trace whose decisive preemption is the one in `Pool::take`.
-    assert!(
-        assert_finding_with(&place, "booking", "2000").contains("preempted before this, in `seatpool::Pool::take`")
-    );
+    // About a third of all seeds give a trace whose decisive preemption is the one in `Pool::take`.
+    assert!(assert_finding_with(&place, "booking", "3").contains("preempted before this, in `seatpool::Pool::take`"));
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn ctest_properties_are_honoured() {
     for (filter, message) in [
         ("--filter=no such test", "no test matches"),
         ("--filter=disabled", "was skipped"),
-        ("--filter=script|missing", "not built with deadheat"),
+        ("--filter=script|missing", "1 test could not be checked"),
     ] {
         let report = project.test(&["build", filter]);
         assert!(

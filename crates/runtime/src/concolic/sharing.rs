@@ -60,7 +60,7 @@ pub fn thread_starts() {
     let named = values
         .iter()
         .filter(|(number, _)| source::split(*number).0 == note::WINDOW);
-    for bytes in named.flat_map(|(_, bytes)| bytes.chunks_exact(8)) {
+    for bytes in named.flat_map(|(_, bytes)| bytes.as_chunks::<8>().0) {
         let window = bytes
             .iter()
             .rev()

@@ -371,7 +371,7 @@ impl State {
             Choices::Scripted => wanted.filter(|wanted| *wanted <= most)?,
             Choices::Pattern(bits) => {
                 let is_due = bits >> ((self.of(thread).opportunities - 1) % 8) & 1 == 1;
-                Some(most).filter(|_| is_due && self.run.choices.len() < MAX_CHOICES)?
+                (is_due && self.run.choices.len() < MAX_CHOICES).then_some(most)?
             }
             Choices::Listed(all) => {
                 let listed = all.iter().find(|c| (c.thread, c.ordinal) == (thread, ordinal))?;

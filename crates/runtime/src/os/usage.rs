@@ -118,7 +118,7 @@ pub fn file(how: FileUse, directory: c_int, name: *const c_char) {
 
 /// The process is about to change or replace the path at `name`, without reading it.
 pub fn before_change(directory: c_int, name: *const c_char) {
-    if let Some(name) = Some(name).filter(|_| invocation::is_recorded()).and_then(readable) {
+    if let Some(name) = invocation::is_recorded().then_some(name).and_then(readable) {
         invocation::note_path(FileUse::Existence, directory, name);
     }
 }

@@ -59,7 +59,9 @@ pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -
         let file = read_file(&path(directory))?;
         let (rows, _) = file.split_last_chunk().filter(|(rows, sum)| checksum(rows) == **sum)?;
         Some(
-            rows.chunks_exact(size_of::<Row>())
+            rows.as_chunks::<{ size_of::<Row>() }>()
+                .0
+                .iter()
                 .map(|row| window(row, code.start))
                 .collect(),
         )

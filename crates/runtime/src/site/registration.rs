@@ -72,7 +72,10 @@ fn unit_flags(units: Range<u64>) -> u32 {
     // SAFETY: rows of the module's table.
     let rows = unsafe { core::slice::from_raw_parts(units.start as *const u8, (units.end - units.start) as usize) };
     let flags = |row: &[u8]| row.last_chunk().map_or(0, |flags| u32::from_le_bytes(*flags));
-    rows.chunks_exact(UNIT_SIZE).fold(0, |all, row| all | flags(row))
+    rows.as_chunks::<UNIT_SIZE>()
+        .0
+        .iter()
+        .fold(0, |all, row| all | flags(row))
 }
 
 /// Registers the file that holds the address `own` as a module whose sites are calls; its number. `budget` is the word

@@ -46,7 +46,7 @@ impl Exempt {
     }
 
     fn verify(&self) -> Result<(), String> {
-        let bytes = self.0.keys().flat_map(|path| path.bytes().chain([b'\n']));
+        let bytes = self.0.keys().flat_map(|path| path.bytes().chain(*b"\n"));
         let checksum = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
         });

@@ -196,7 +196,7 @@ impl Explorer<'_> {
             .filter(|e| editing.edges.insert(*e))
             .map(|e| e.0)
             .collect();
-        for (branch, hits) in self.coverage.branches.iter().zip(trace.hits().chunks_exact(2)) {
+        for (branch, hits) in self.coverage.branches.iter().zip(trace.hits().as_chunks::<2>().0) {
             new.extend((0..2).any(|n| hits[n] != 0 && !branch.seen[n]).then_some(branch.site));
         }
         let is_own = new.iter().any(|site| editing.own_sites.contains(site));

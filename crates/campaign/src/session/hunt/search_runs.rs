@@ -146,7 +146,7 @@ impl<'a> SearchRuns<'a> {
             }
             if let Some(hash) = hash.filter(|_| end != RunEnd::Cut) {
                 self.journal
-                    .record(hash, Some(&result).filter(|_| !must_repeat && end != RunEnd::Stopped));
+                    .record(hash, (!must_repeat && end != RunEnd::Stopped).then_some(&result));
             }
             self.flagged.extend(&result.suspicions);
             match item {

@@ -1,0 +1,75 @@
+//! Finds the environment variables that shell commands ask for by name.
+//!
+//! A controlled process records its calls of `getenv`. A shell is not controlled, so the names that its command or its script
+//! expands stand for what it asks for.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+/// Names of environment variables.
+pub type VariableNames = BTreeSet<Vec<u8>>;
+
+/// Only this many bytes of a script are searched.
+const LONGEST_SCRIPT: u64 = 1 << 20;
+/// The file names of the programs that run the script in their first argument.
+const SHELLS: [&str; 7] = ["sh", "bash", "dash", "ksh", "zsh", "source", "."];
+/// What separates the words of a shell command.
+const SEPARATORS: &[char] = &[' ', '\t', '\n', ';', '&', '|', '<', '>', '(', ')', '\'', '"', '`'];
+
+/// The names after `$` or `${` in shell text.
+pub fn expanded_names(text: &str) -> impl Iterator<Item = &str> {
+    let after = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
+    after.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next())
+}
+
+/// Adds the names that a command line expands, and those of the shell scripts that it names.
+pub(crate) fn add_expanded(names: &mut VariableNames, command: &str, directory: &Path) {
+    let mut add = |text: &str| names.extend(expanded_names(text).map(Vec::from));
+    add(command);
+    let mut follows_shell = false;
+    for word in command.split(SEPARATORS).filter(|word| !word.is_empty()) {
+        if let Some(text) = script(&directory.join(word), follows_shell) {
+            add(&text);
+        }
+        follows_shell = is_shell(word) || follows_shell && word.starts_with('-') && word != "-c";
+    }
+}
+
+fn is_shell(program: &str) -> bool {
+    program.rsplit('/').next().is_some_and(|name| SHELLS.contains(&name))
+}
+
+/// The text of a file that is given to a shell, or whose first line names one.
+fn script(path: &Path, is_given_to_shell: bool) -> Option<String> {
+    let mut file = path.is_file().then(|| File::open(path).ok())??;
+    let mut bytes = vec![0; 2];
+    file.read_exact(&mut bytes).ok()?;
+    (is_given_to_shell || bytes == b"#!").then_some(())?;
+    file.take(LONGEST_SCRIPT).read_to_end(&mut bytes).ok()?;
+    let text = String::from_utf8_lossy(&bytes).into_owned();
+    (is_given_to_shell || text.lines().next()?.split_whitespace().any(is_shell)).then_some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_scripts_of_a_shell_are_searched() {
+        let directory = tempfile::tempdir().unwrap();
+        for (name, text) in [
+            ("run", "#!/usr/bin/env bash\necho ${RUN:-1}"),
+            ("prepare", "rm -r $PREPARE/out"),
+            ("tool.pl", "#!/usr/bin/perl\nprint $PERL"),
+            ("ci.yml", "run: deploy $YAML"),
+        ] {
+            std::fs::write(directory.path().join(name), text).unwrap();
+        }
+        let mut names = VariableNames::new();
+        let command = "./run $OWN; sh -e prepare && ./tool.pl ci.yml";
+        add_expanded(&mut names, command, directory.path());
+        assert_eq!(names, ["OWN", "PREPARE", "RUN"].map(Vec::from).into());
+    }
+}
