@@ -2,14 +2,14 @@
 //!
 //! Best is an overlay over every directory that the program is likely to write in (working directory,
 //! temporary directories, home, directories that its arguments name), in a mount namespace of the run's
-//! own: writes go to memory and vanish with the run. Where namespaces are refused (containers), a small
-//! working directory is copied for each run. Where neither is possible runs share their files, and no
+//! own: writes go to memory and vanish with the run. Where namespaces are refused (containers), the
+//! working directory is copied for each run, or its top if it is large. Where neither is possible runs share their files, and no
 //! exit status is laid to a schedule.
 
 use crate::run::launch::{self, Namespaces};
 use crate::run::program::Program;
-pub use crate::run::working_copy::Copied;
 use crate::run::restored;
+pub use crate::run::working_copy::Copied;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
@@ -31,11 +31,20 @@ pub enum Isolation {
 
 impl Isolation {
     /// The best way that works here for this program. `overlays` is [`Isolation::overlays`], or remembers its results.
-    pub(crate) fn choose(program: &Program, overlays: impl FnOnce(Vec<PathBuf>) -> Result<Isolation, String>) -> Isolation {
+    pub(crate) fn choose(
+        program: &Program,
+        overlays: impl FnOnce(Vec<PathBuf>) -> Result<Isolation, String>,
+    ) -> Isolation {
         if program.directory == Path::new("/") {
             return Isolation::Shared("the working directory is the root directory".into());
         }
-        let copy = || Copied::choose(&program.directory, &program.args).map(Isolation::Copy);
+        let copy = || {
+            program
+                .directory
+                .read_dir()
+                .ok()
+                .map(|_| Isolation::Copy(Copied::choose(&program.directory, &program.args)))
+        };
         match overlays(directories(program)) {
             Ok(overlay) if overlay.refuses_writes(&program.directory) => copy().unwrap_or(overlay),
             Ok(overlay) => overlay,
@@ -46,14 +55,24 @@ impl Isolation {
     /// A user namespace knows only the user and the primary group. An overlay there cannot copy what has another owner or
     /// group, so nothing below it can be written. This looks at the working directory, its ancestors and its entries.
     fn refuses_writes(&self, working_directory: &Path) -> bool {
-        let Isolation::Overlay { directories, namespaces: Namespaces { user: true, .. } } = self else {
+        let Isolation::Overlay {
+            directories,
+            namespaces: Namespaces { user: true, .. },
+        } = self
+        else {
             return false;
         };
         let own = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
         let is_foreign = |path: &Path| path.metadata().is_ok_and(|file| (file.uid(), file.gid()) != own);
         let is_writable = |path: &Path| rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok();
-        let mut copied = working_directory.ancestors().take_while(|path| !directories.iter().any(|top| top == path));
-        let mut entries = std::fs::read_dir(working_directory).into_iter().flatten().flatten().map(|entry| entry.path());
+        let mut copied = working_directory
+            .ancestors()
+            .take_while(|path| !directories.iter().any(|top| top == path));
+        let mut entries = std::fs::read_dir(working_directory)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path());
         is_writable(working_directory) && copied.any(is_foreign)
             || entries.any(|path| !path.is_symlink() && is_foreign(&path) && is_writable(&path))
     }
@@ -64,7 +83,12 @@ impl Isolation {
         let mut last = String::new();
         for (user, network) in [(false, true), (false, false), (true, true), (true, false)] {
             let namespaces = Namespaces { user, network };
-            let overlay = |directories| Ok(Isolation::Overlay { directories, namespaces });
+            let overlay = |directories| {
+                Ok(Isolation::Overlay {
+                    directories,
+                    namespaces,
+                })
+            };
             match launch::probe(namespaces, wanted, probe) {
                 Ok(()) => return overlay(wanted.to_vec()),
                 Err(e) => last = format!("namespaces: {e}"),
@@ -143,7 +167,11 @@ fn directories(program: &Program) -> Vec<PathBuf> {
             .find(|(k, _)| k == name)
             .map(|(_, v)| PathBuf::from(v))
     };
-    let mut wanted = vec![restored::existing_directory(&program.directory).into(), "/tmp".into(), "/var/tmp".into()];
+    let mut wanted = vec![
+        restored::existing_directory(&program.directory).into(),
+        "/tmp".into(),
+        "/var/tmp".into(),
+    ];
     wanted.extend(variable("HOME"));
     wanted.extend(variable("TMPDIR"));
     for argument in &program.args {

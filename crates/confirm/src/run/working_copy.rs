@@ -2,7 +2,11 @@
 //!
 //! The copy lies below copies of its ancestors, whose other entries are links to the originals. So a relative path
 //! such as `../data` leads where it does outside a run.
+//!
+//! Of a large directory only the top is copied, and the rest is linked. A run that writes through such a link changes a shared
+//! file, which the runtime notices as it does for an absolute path.
 
+use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::fs::{self, DirEntry, File};
 use std::io::{self, Read};
@@ -17,6 +21,8 @@ const MAX_BYTES: u64 = 64 << 20;
 /// Up to this size a whole copy takes no longer than a short run.
 const SMALL_BYTES: u64 = 4 << 20;
 const MAX_ENTRIES: usize = 5_000;
+/// The entries that are copied of a directory that exceeds those limits.
+const TOP_ENTRIES: usize = 500;
 /// The store, which no run needs.
 const STORE: &str = ".deadheat";
 /// Directories of version control and of build systems. Others are known by their `CACHEDIR.TAG`, as cargo's `target` is.
@@ -31,11 +37,36 @@ pub enum Copied {
     Everything,
     /// All but build output, which is linked: it is most of a build directory, and tests do not change it.
     AllButBuildOutput,
+    /// The same for the directories nearest to the top, as far as a small copy holds them. All else is linked.
+    Top,
+}
+
+/// What a copy still has room for.
+struct Room {
+    entries: usize,
+    bytes: u64,
+}
+
+impl Room {
+    /// Takes the room for a file's contents, or for the entries of a directory.
+    fn take(&mut self, entry: &DirEntry) -> io::Result<bool> {
+        let metadata = entry.metadata()?;
+        let needed = match metadata.is_dir() {
+            true => fs::read_dir(entry.path())
+                .map(|list| (list.take(self.entries + 1).count(), 0))
+                .ok(),
+            // A file takes at least a page, so the bytes limit the number of files too.
+            false => Some((0, metadata.len().max(4096))),
+        };
+        let left =
+            needed.and_then(|(entries, bytes)| self.entries.checked_sub(entries).zip(self.bytes.checked_sub(bytes)));
+        Ok(left.inspect(|left| (self.entries, self.bytes) = *left).is_some())
+    }
 }
 
 impl Copied {
     /// What fits the limits. Build output that an argument names is input, and is copied if possible.
-    pub(crate) fn choose(directory: &Path, arguments: &[OsString]) -> Option<Copied> {
+    pub(crate) fn choose(directory: &Path, arguments: &[OsString]) -> Copied {
         let is_linked = |path: &Path| path != directory && path.starts_with(directory) && is_build_output(path);
         let named = |argument: &OsString| directory.join(argument).ancestors().any(is_linked);
         let whole_up_to = if arguments.iter().any(named) {
@@ -48,7 +79,7 @@ impl Copied {
             (Copied::AllButBuildOutput, MAX_BYTES),
         ];
         let fitting = choices.into_iter().find(|(copied, most)| copied.fits(directory, *most));
-        fitting.map(|(copied, _)| copied)
+        fitting.map_or(Copied::Top, |(copied, _)| copied)
     }
 
     fn fits(self, directory: &Path, most: u64) -> bool {
@@ -72,39 +103,60 @@ impl Copied {
     }
 
     fn links(self, entry: &DirEntry) -> bool {
-        self == Copied::AllButBuildOutput && is_build_output(&entry.path())
+        self != Copied::Everything && is_build_output(&entry.path())
     }
 
-    /// Copies the directory `from`, which lies in the working directory `top`. Links stay links, and stay within the copy.
-    fn copy(self, from: &Path, top: &Path, root: &Path) -> io::Result<()> {
-        let to = below(root, from);
-        fs::create_dir_all(&to)?;
-        for entry in fs::read_dir(from)?.flatten().filter(|entry| entry.file_name() != STORE) {
-            let (kind, source, target) = (entry.file_type()?, entry.path(), to.join(entry.file_name()));
-            if self.links(&entry) {
-                symlink(source, target)?;
-            } else if kind.is_dir() {
-                self.copy(&source, top, root)?;
-            } else if kind.is_symlink() {
-                let link = fs::read_link(source)?;
-                symlink(
-                    if link.starts_with(top) {
-                        below(root, &link)
-                    } else {
-                        link
-                    },
-                    target,
-                )?;
-            } else if kind.is_file() {
-                fs::copy(&source, &target)?;
-                copy_time(&source, &target).unwrap_or_default();
-            } else if kind.is_fifo() {
-                rustix::fs::mkfifoat(rustix::fs::CWD, target, entry.metadata()?.mode().into())?;
-            } else {
-                symlink(source, target)?;
+    /// Copies the working directory `top`, level by level. Links stay links, and stay within the copy. No directory is linked
+    /// that holds one of the `replaced` paths or lies in one, because the original would be replaced.
+    fn copy(self, top: &Path, root: &Path, replaced: &[PathBuf]) -> io::Result<()> {
+        let mut room = (self == Copied::Top).then_some(Room {
+            entries: TOP_ENTRIES,
+            bytes: SMALL_BYTES,
+        });
+        let mut pending = VecDeque::from([top.to_path_buf()]);
+        fs::create_dir_all(below(root, top))?;
+        while let Some(from) = pending.pop_front() {
+            let mut entries = Vec::from_iter(
+                fs::read_dir(&from)?
+                    .flatten()
+                    .filter(|entry| entry.file_name() != STORE),
+            );
+            // Each copy must have room for the same files.
+            entries.sort_by_cached_key(DirEntry::file_name);
+            for entry in entries {
+                let (kind, source) = (entry.file_type()?, entry.path());
+                let target = below(root, &source);
+                let is_replaced = kind.is_dir()
+                    && replaced
+                        .iter()
+                        .any(|path| path.starts_with(&source) || source.starts_with(path));
+                let mut has_room = || room.as_mut().map_or(Ok(true), |room| room.take(&entry));
+                if kind.is_symlink() {
+                    let link = fs::read_link(source)?;
+                    symlink(
+                        if link.starts_with(top) {
+                            below(root, &link)
+                        } else {
+                            link
+                        },
+                        target,
+                    )?;
+                } else if !is_replaced && (self.links(&entry) || !has_room()?) {
+                    symlink(source, target)?;
+                } else if kind.is_dir() {
+                    fs::create_dir(target)?;
+                    pending.push_back(source);
+                } else if kind.is_file() {
+                    fs::copy(&source, &target)?;
+                    copy_time(&source, &target).unwrap_or_default();
+                } else if kind.is_fifo() {
+                    rustix::fs::mkfifoat(rustix::fs::CWD, target, entry.metadata()?.mode().into())?;
+                } else {
+                    symlink(source, target)?;
+                }
             }
+            copy_time(&from, &below(root, &from)).unwrap_or_default();
         }
-        copy_time(from, &to).unwrap_or_default();
         Ok(())
     }
 }
@@ -135,10 +187,14 @@ fn below(root: &Path, canonical: &Path) -> PathBuf {
     root.join(canonical.strip_prefix("/").unwrap_or(canonical))
 }
 
-/// Makes the copy.
-pub(crate) fn make(directory: &Path, root: &Path, copied: Copied) -> io::Result<()> {
+/// Makes the copy. `replaced` are the files that will be put into it, relative to the directory.
+pub(crate) fn make(directory: &Path, root: &Path, copied: Copied, replaced: &[&Path]) -> io::Result<()> {
     let directory = &directory.canonicalize()?;
-    copied.copy(directory, directory, root)?;
+    copied.copy(
+        directory,
+        root,
+        &Vec::from_iter(replaced.iter().map(|name| directory.join(name))),
+    )?;
     let mut links = 0;
     for (inner, ancestor) in directory.ancestors().zip(directory.ancestors().skip(1)) {
         if links >= MAX_LINKS {
@@ -191,7 +247,7 @@ mod tests {
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(file, "original").unwrap();
         }
-        make(&directory, &root, Copied::Everything).unwrap();
+        make(&directory, &root, Copied::Everything, &[]).unwrap();
         let work = path(&directory, &root);
         clear(&directory, &root).unwrap();
         fs::remove_dir(&work).unwrap();
@@ -209,7 +265,7 @@ mod tests {
         fs::write(directory.join("own"), "before").unwrap();
         fs::write(base.join("project/data"), "parent").unwrap();
         fs::write(base.join("more"), "grandparent").unwrap();
-        make(&directory, &root, Copied::Everything).unwrap();
+        make(&directory, &root, Copied::Everything, &[]).unwrap();
         let copy = path(&directory, &root);
         fs::write(copy.join("own"), "after").unwrap();
         let read = ["../data", "../../more", "../build/own"].map(|name| fs::read_to_string(copy.join(name)).unwrap());
@@ -227,18 +283,37 @@ mod tests {
             fs::write(directory.join(name), text).unwrap();
         }
         let grow = |name, size| File::create(directory.join(name)).unwrap().set_len(size).unwrap();
-        assert_eq!(Copied::choose(&directory, &[]), Some(Copied::Everything));
+        assert_eq!(Copied::choose(&directory, &[]), Copied::Everything);
         grow("target/library", 2 * SMALL_BYTES);
-        assert_eq!(
-            Copied::choose(&directory, &["program".into()]),
-            Some(Copied::Everything)
-        );
-        assert_eq!(Copied::choose(&directory, &[]), Some(Copied::AllButBuildOutput));
-        make(&directory, &root, Copied::AllButBuildOutput).unwrap();
+        assert_eq!(Copied::choose(&directory, &["program".into()]), Copied::Everything);
+        assert_eq!(Copied::choose(&directory, &[]), Copied::AllButBuildOutput);
+        make(&directory, &root, Copied::AllButBuildOutput, &[]).unwrap();
         let is_link = ["target", "program", "input"].map(|name| path(&directory, &root).join(name).is_symlink());
         assert_eq!(is_link, [true, true, false]);
         grow("input", 2 * MAX_BYTES);
-        assert_eq!(Copied::choose(&directory, &[]), None);
+        assert_eq!(Copied::choose(&directory, &[]), Copied::Top);
+        fs::remove_dir_all(base).unwrap();
+    }
+
+    #[test]
+    fn a_large_directory_has_a_private_top_and_private_replaced_files() {
+        let base = std::env::temp_dir().join(format!("deadheat-top-copy-{}", std::process::id()));
+        let (directory, root) = (base.join("project"), base.join("run"));
+        for name in ["tests/corpus", "tests/other", "tests/output"] {
+            fs::create_dir_all(directory.join(name)).unwrap();
+        }
+        for n in 0..=TOP_ENTRIES {
+            for name in ["corpus", "other"] {
+                fs::write(directory.join(format!("tests/{name}/{n}")), "input").unwrap();
+            }
+        }
+        make(&directory, &root, Copied::Top, &[Path::new("tests/other/7")]).unwrap();
+        let tests = path(&directory, &root).join("tests");
+        assert_eq!(
+            ["corpus", "other", "output"].map(|name| tests.join(name).is_symlink()),
+            [true, false, false]
+        );
+        assert_eq!(fs::read_to_string(tests.join("corpus/7")).unwrap(), "input");
         fs::remove_dir_all(base).unwrap();
     }
 }

@@ -49,7 +49,10 @@ impl Stage {
     /// Makes the working copy, if runs have one.
     pub(super) fn copy_files(&self, directory: &RunDirectory) -> io::Result<()> {
         match self.isolation {
-            Isolation::Copy(copied) => working_copy::make(&self.program.directory, &directory.join("work"), copied),
+            Isolation::Copy(copied) => {
+                let replaced = Vec::from_iter(self.program.chosen.files.iter().map(|(name, _)| restored::parse(name).0));
+                working_copy::make(&self.program.directory, &directory.join("work"), copied, &replaced)
+            }
             _ => Ok(()),
         }
     }

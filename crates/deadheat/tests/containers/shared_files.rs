@@ -46,6 +46,26 @@ fn is_left(report: &Value, reason: &str) -> bool {
 }
 
 #[test]
+fn a_wrong_exit_status_is_a_finding_in_a_large_directory() {
+    // The first program leaves a new file beside many others. The second reads one of many in a folder.
+    for (name, folder, before) in [
+        (
+            "large-flat",
+            "work",
+            r#"assert(open("lock", O_CREAT | O_EXCL | O_WRONLY, 0600) >= 0)"#,
+        ),
+        ("large-deep", "work/data", r#"assert(open("data/5000", O_RDONLY) >= 0)"#),
+    ] {
+        let (place, _) = build(name, before, "return sum != 2");
+        fs::create_dir_all(place.join(folder)).unwrap();
+        (0..=5000).for_each(|n| _ = place.write(&format!("{folder}/{n}"), ""));
+        let report = hunt(&place, &["--", "../program"], 1);
+        assert_eq!(real(&report)[0]["verdict"], "harmful", "{report}");
+        assert!(!place.join("work/lock").exists());
+    }
+}
+
+#[test]
 fn a_program_that_cleans_up_is_clean() {
     let (place, path) = build("shared-clean", MAKE, "assert(!rmdir(words[1]))");
     let report = hunt(&place, &["-j2", "--require-complete", "--", "../program", &path], 0);
