@@ -128,6 +128,21 @@ fn runs_are_in_place_unless_kernel_threads_are_asked_for() {
 }
 
 #[test]
+fn the_terminal_check_of_a_new_glibc_keeps_runs_in_place() {
+    let place = Place::new("in-place-isatty");
+    // Since glibc 2.42, `isatty` is the ioctl TCGETS2.
+    let asks = "char terminal[44]; ioctl(1, 0x802c542a, terminal); pthread_t a, b;";
+    let source = ORDER
+        .replace("pthread_t a, b;", asks)
+        .replace("ROUNDS", "2")
+        .replace("CHECK", "first");
+    place.build("order", &format!("int ioctl(int, unsigned long, ...);\n{source}"));
+    if is_supported(&place) {
+        assert_in_place(&mut place.tool(&["hunt", "--", "./order"]));
+    }
+}
+
+#[test]
 fn a_hunt_is_repeated_with_forks_if_a_run_in_place_differs() {
     let place = Place::new("in-place-differs");
     // Only a worker has this mapping. In place, the threads therefore skip their work, and the program always passes.

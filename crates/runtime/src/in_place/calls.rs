@@ -197,7 +197,15 @@ impl Layer {
                 descriptors.changes(fd)
             }
             SYS_ioctl
-                if [TCGETS, TIOCGWINSZ, FIONREAD, TIOCOUTQ, crate::base::maps::QUERY].contains(&request.into()) =>
+                if [
+                    TCGETS,
+                    TCGETS2,
+                    TIOCGWINSZ,
+                    FIONREAD,
+                    TIOCOUTQ,
+                    crate::base::maps::QUERY,
+                ]
+                .contains(&request.into()) =>
             {
                 true
             }

@@ -76,7 +76,7 @@ impl Shortcuts {
 
     /// The pages that it may change.
     pub fn pages(&self) -> Range<u64> {
-        self.0.start..self.0.end.next_multiple_of(PAGE)
+        self.0.start / PAGE * PAGE..self.0.end.next_multiple_of(PAGE)
     }
 
     /// Gives a call a shortcut if it can have one. It goes on at the address `next`.
@@ -116,15 +116,13 @@ impl Shortcuts {
         self.0.end += STUB;
         // SAFETY: unused bytes, and then an instruction that no thread is in.
         unsafe {
-            let memory = sys!(
-                libc::SYS_open,
-                c"/proc/self/mem".as_ptr(),
-                libc::O_WRONLY | libc::O_CLOEXEC
-            );
-            if sys!(libc::SYS_pwrite64, memory, code.as_ptr(), STUB, stub) == STUB as isize {
-                sys!(libc::SYS_pwrite64, memory, [JUMP, a, b, c, d].as_ptr(), 5usize, site);
+            let (pages, protection) = (self.pages(), libc::PROT_READ | libc::PROT_EXEC);
+            let (start, length) = (pages.start, pages.end - pages.start);
+            if sys!(libc::SYS_mprotect, start, length, protection | libc::PROT_WRITE) == 0 {
+                (stub as *mut [u8; STUB as usize]).write(code);
+                (site as *mut [u8; 5]).write([JUMP, a, b, c, d]);
+                sys!(libc::SYS_mprotect, start, length, protection);
             }
-            sys!(libc::SYS_close, memory);
         }
     }
 }

@@ -35,8 +35,11 @@ fn loaded(t: &Thread, arguments: &Arguments) {
 
 interpose! {
     fn _ZNSt8__detail11__wait_args19_M_setup_proxy_waitEPKv(_t; arguments: *mut Arguments, address: *const c_void) -> bool {
+        let has_proxy =
+            real!(_ZNSt8__detail11__wait_args19_M_setup_proxy_waitEPKv: fn(*mut Arguments, *const c_void) -> bool)(arguments, address);
+        // The library reads its counter last. Before that it may initialise its table, and other threads can run meanwhile.
         weak::barrier();
-        real!(_ZNSt8__detail11__wait_args19_M_setup_proxy_waitEPKv: fn(*mut Arguments, *const c_void) -> bool)(arguments, address)
+        has_proxy
     }
     fn _ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE(t; address: *const c_void, arguments: *mut Arguments) -> Waited {
         let waited = real!(_ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE:

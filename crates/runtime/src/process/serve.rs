@@ -88,7 +88,13 @@ impl Connection {
     unsafe fn become_worker(self) {
         if let (Some((origin, directory)), command) = (self.worker, self.command) {
             // SAFETY: the caller's promise.
-            unsafe { worker::begin(worker::Setup { origin, directory, command }) };
+            unsafe {
+                worker::begin(worker::Setup {
+                    origin,
+                    directory,
+                    command,
+                })
+            };
         }
     }
 }
@@ -185,7 +191,13 @@ unsafe extern "C" fn serve(connection: &mut Connection) {
                 if origin.is_none() {
                     begin_run(connection.command.is_some().then_some((directory, input)), own);
                 }
-                sys!(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const before.mask, 0usize, 8usize);
+                sys!(
+                    libc::SYS_rt_sigprocmask,
+                    libc::SIG_SETMASK,
+                    &raw const before.mask,
+                    0usize,
+                    8usize
+                );
                 return;
             }
             if origin.is_some() {
@@ -211,26 +223,19 @@ const MOST_HELD: usize = 8 << 20;
 /// kernel copies the page tables of a mapping only if that has pages of its own: each gets one, with what it held.
 fn hold_pages() {
     let mut left = MOST_HELD;
-    // SAFETY: a path with its end; a byte is written over itself, in a mapping of which pages are private.
-    unsafe {
-        let memory = sys!(
-            libc::SYS_open,
-            c"/proc/self/mem".as_ptr(),
-            libc::O_RDWR | libc::O_CLOEXEC
-        );
-        if memory < 0 {
-            return;
-        }
-        crate::memory::constant_mappings(|range| {
-            let (start, length) = (range.start as usize, (range.end - range.start) as usize);
-            if length <= left {
-                left -= length;
-                sys!(libc::SYS_pwrite64, memory, start, 1usize, start);
-                sys!(libc::SYS_madvise, start, length, libc::MADV_POPULATE_READ);
+    crate::memory::constant_mappings(|range, protection| {
+        let (start, length) = (range.start as usize, (range.end - range.start) as usize);
+        let Some(rest) = left.checked_sub(length) else { return };
+        left = rest;
+        // SAFETY: the mapping is private, keeps its contents, and gets its protection back.
+        unsafe {
+            if sys!(libc::SYS_mprotect, start, length, protection | libc::PROT_WRITE) == 0 {
+                sys!(libc::SYS_madvise, start, 1usize, libc::MADV_POPULATE_WRITE);
+                sys!(libc::SYS_mprotect, start, length, protection);
             }
-        });
-        sys!(libc::SYS_close, memory);
-    }
+            sys!(libc::SYS_madvise, start, length, libc::MADV_POPULATE_READ);
+        }
+    });
 }
 
 /// Sends to the tool.
