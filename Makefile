@@ -45,7 +45,9 @@ install: all
 uninstall:
 	$(XTASK) uninstall $(PREFIX)
 
-package: all
+package:
+	$(XTASK) deps
+	$(XTASK) build --every-llvm
 	$(XTASK) package
 
 bench: all

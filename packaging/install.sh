@@ -9,5 +9,11 @@ as_root() {
     if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
 }
 as_root apt-get update -qq
-as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "$(realpath -- "$1")" cmake make meson
+# The package only recommends a clang that has the pass, and CI machines often leave recommended packages out.
+offered=$(apt-cache pkgnames clang-)
+clang=
+for version in 19 20 21 23 22; do
+    if echo "$offered" | grep -qx "clang-$version"; then clang=clang-$version; fi
+done
+as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "$(realpath -- "$1")" $clang g++ cmake make meson
 deadheat doctor

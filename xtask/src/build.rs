@@ -13,7 +13,7 @@ use std::process::Command;
 use std::thread;
 
 use crate::layout::{self, part};
-use crate::{Outcome, dependencies, process};
+use crate::{Outcome, dependencies, llvm_parts, process};
 
 /// Cargo's profiles for what is shipped.
 const PROFILE: &str = "dist";
@@ -23,9 +23,13 @@ const RUNTIME_PROFILE: &str = "dist-runtime";
 pub fn run(arguments: &[String]) -> Outcome {
     match arguments {
         [] => installation(&layout::dist()),
+        [option] if option == "--every-llvm" => {
+            llvm_parts::compile(&llvm_parts::VERSIONS)?;
+            installation(&layout::dist())
+        }
         [option, directory] if option == "--parts" => parts(&std::path::absolute(directory)?, &[]),
         [option, directory] if option == "--dist" => installation(&std::path::absolute(directory)?),
-        _ => Err("usage: cargo xtask build [--dist DIR | --parts DIR]".into()),
+        _ => Err("usage: cargo xtask build [--every-llvm | --dist DIR | --parts DIR]".into()),
     }
 }
 
@@ -50,9 +54,10 @@ fn output_directory() -> PathBuf {
 /// Installs everything but the tool. `more` names further packages to build.
 pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     let packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
+    let versions = llvm_parts::available_versions();
     let (built, runtime_built) = thread::scope(|scope| {
         let runtime = scope.spawn(|| {
-            crate::llvm_sources::compile(dist).map_err(|error| error.to_string())?;
+            llvm_parts::compile(&versions).map_err(|error| error.to_string())?;
             runtime_library()
         });
         let built = cargo("the tool and the compiler pass", ["build", PROFILE], &packages);
@@ -61,11 +66,10 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     built?;
     let runtime_directory = runtime_built?;
     let release = output_directory();
-    for directory in ["bin", part::LIB, part::COMPILERS] {
+    for directory in ["bin", part::LINKERS, part::COMPILERS] {
         fs::create_dir_all(dist.join(directory))?;
     }
-    place(&release.join("libdeadheat_pass.so"), &dist.join(part::PASS))?;
-    place(&release.join("deadheat-lowering"), &dist.join(part::LOWERING))?;
+    llvm_parts::install(&versions, &release, dist)?;
     module(dist)?;
     models(dist, part::MODELS, &[])?;
     models(dist, part::MODELS_WITH_TOUCHES, &["-mllvm", "-deadheat-touches"])?;
@@ -80,7 +84,6 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
         place(&entry.path(), &dist.join(part::API_HEADERS).join(entry.file_name()))?;
     }
     runtime(&runtime_directory, dist)?;
-    crate::llvm_sources::install(&release, dist)?;
     links(dist)
 }
 
@@ -241,10 +244,9 @@ fn links(dist: &Path) -> Outcome {
     for driver in part::DRIVERS {
         link(Path::new("deadheat"), &dist.join(driver))?;
     }
-    if let Some(directory) = Path::new(part::LINKER).parent() {
-        fs::create_dir_all(dist.join(directory))?;
+    for name in part::LINKER_NAMES {
+        link(Path::new("../../../bin/deadheat"), &dist.join(part::LINKERS).join(name))?;
     }
-    link(Path::new("../../../bin/deadheat"), &dist.join(part::LINKER))?;
     for name in part::COMPILER_NAMES {
         link(
             Path::new("../../../bin/deadheat"),

@@ -87,7 +87,7 @@ pub fn copy_dist(place: &Path) -> Outcome {
     for needed in [
         part::TOOL,
         part::PASS,
-        part::LOWERING,
+        part::LLVM_HOST,
         part::RUNTIME,
         part::MODULE,
         part::EXPORTS,

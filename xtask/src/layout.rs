@@ -44,14 +44,16 @@ pub mod part {
     pub const COMPILERS: &str = "lib/deadheat/compilers";
     /// The names there; each leads to the tool.
     pub const COMPILER_NAMES: [&str; 6] = ["cc", "gcc", "clang", "c++", "g++", "clang++"];
-    /// The tool by a linker's name, for clang to call.
-    pub const LINKER: &str = "lib/deadheat/linker/ld";
-    /// What the pass and the worker are linked from for other versions of LLVM.
-    pub const LLVM_SOURCES: &str = "lib/deadheat/llvm";
-    /// The pass plugin.
-    pub const PASS: &str = "lib/deadheat/libdeadheat_pass.so";
-    /// The worker that lowers bitcode.
-    pub const LOWERING: &str = "lib/deadheat/deadheat-lowering";
+    /// The directory in which the tool has the names of linkers, for the compiler to call.
+    pub const LINKERS: &str = "lib/deadheat/linker";
+    /// The names there. gcc looks for the one that `-fuse-ld` chooses.
+    pub const LINKER_NAMES: [&str; 5] = ["ld", "ld.bfd", "ld.gold", "ld.lld", "ld.mold"];
+    /// The directory with a folder of parts for each version of LLVM.
+    pub const LLVM: &str = "lib/deadheat/llvm";
+    /// The program that runs such a part.
+    pub const LLVM_HOST: &str = "lib/deadheat/llvm/host";
+    /// The pass for the clang that we build with.
+    pub const PASS: &str = "lib/deadheat/llvm/22/libdeadheat_pass.so";
     /// The runtime as one relocatable object.
     pub const RUNTIME: &str = "lib/deadheat/deadheat_rt.o";
     /// The linker's list of what executables export for it.

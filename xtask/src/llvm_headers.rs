@@ -1,47 +1,81 @@
-//! The headers of the LLVM that the current rustc has, which Debian 12 does not package.
+//! Finds or downloads the headers of a version of LLVM. Nothing is installed outside the build directory.
 //!
-//! They are taken from Debian's unstable release. apt downloads that one package with lists of its own and checks its
-//! signature; nothing is installed.
+//! Debian 12 packages only some versions. Others come from Debian's unstable release, where apt downloads one package with lists
+//! of its own and checks its signature. No release of Debian has version 20, so micromamba gets that from conda-forge.
 
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{layout, process};
+use crate::{Outcome, layout, process};
 
 const SOURCE: &str =
     "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian sid main\n";
+const NOT_IN_DEBIAN: u32 = 20;
 
-/// The directories with the headers of this version of LLVM: `$LLVM_<N>_INCLUDE`, the installed ones, or downloaded ones.
-pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
-    let variable = format!("LLVM_{major}_INCLUDE");
-    if let Some(named) = std::env::var_os(&variable) {
-        return Ok(vec![named.into()]);
-    }
-    let below = |root: &Path| {
-        vec![
-            root.join(format!("usr/include/llvm-{major}")),
-            root.join(format!("usr/include/llvm-c-{major}")),
-        ]
-    };
-    let has_headers = |root: &Path| below(root)[0].join("llvm/IR/Module.h").is_file();
-    let unpacked = layout::target().join(format!("llvm-{major}-headers"));
-    if has_headers(Path::new("/")) {
-        return Ok(below(Path::new("/")));
-    }
-    if !has_headers(&unpacked) {
-        let failed = |error| {
-            format!("the headers of LLVM {major} cannot be downloaded ({error}); name their directory in {variable}")
-        };
-        download(major, &unpacked).map_err(failed)?;
-    }
-    Ok(below(&unpacked))
+fn variable(major: u32) -> String {
+    format!("LLVM_{major}_INCLUDE")
 }
 
-fn download(major: u32, unpacked: &Path) -> Result<(), Box<dyn Error>> {
-    let work = unpacked.with_extension(std::process::id().to_string());
+fn unpacked(major: u32) -> PathBuf {
+    layout::target().join(format!("llvm-{major}-headers"))
+}
+
+/// The directories with the headers, if they are on this machine: `$LLVM_<N>_INCLUDE`, installed ones, or downloaded ones.
+pub fn present(major: u32) -> Option<Vec<PathBuf>> {
+    if let Some(named) = std::env::var_os(variable(major)) {
+        return Some(vec![named.into()]);
+    }
+    let debian =
+        |root: &Path| Vec::from(["llvm", "llvm-c"].map(|name| root.join(format!("usr/include/{name}-{major}"))));
+    let places = [
+        debian(Path::new("/")),
+        debian(&unpacked(major)),
+        vec![unpacked(major).join("include")],
+    ];
+    places
+        .into_iter()
+        .find(|place| place[0].join("llvm/IR/Module.h").is_file())
+}
+
+/// The directories with the headers, which are downloaded if they are not [`present`].
+pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
+    let failed = |why: &dyn std::fmt::Display| {
+        format!(
+            "the headers of LLVM {major} cannot be downloaded ({why}); name their directory in {}",
+            variable(major)
+        )
+    };
+    if present(major).is_none() {
+        download(major).map_err(|error| failed(&error))?;
+    }
+    Ok(present(major).ok_or_else(|| failed(&"the package lacks them"))?)
+}
+
+fn download(major: u32) -> Outcome {
+    let work = unpacked(major).with_extension(std::process::id().to_string());
     fs::create_dir_all(work.join("lists/partial"))?;
+    if major == NOT_IN_DEBIAN {
+        let mut conda = Command::new("micromamba");
+        conda.args([
+            "create",
+            "--quiet",
+            "--yes",
+            "--no-deps",
+            "--channel",
+            "conda-forge",
+            "--prefix",
+        ]);
+        process::run(conda.arg(work.join("root")).arg(format!("llvmdev={major}")))?;
+    } else {
+        download_from_debian(major, &work)?;
+    }
+    fs::rename(work.join("root"), unpacked(major))?;
+    Ok(fs::remove_dir_all(work)?)
+}
+
+fn download_from_debian(major: u32, work: &Path) -> Outcome {
     fs::write(work.join("sources.list"), SOURCE)?;
     let apt = |arguments: &[&str]| {
         let mut apt = Command::new("apt-get");
@@ -54,13 +88,13 @@ fn download(major: u32, unpacked: &Path) -> Result<(), Box<dyn Error>> {
             apt.arg(format!("-oDir::{option}={}", work.join(file).display()));
         }
         apt.args(["-qq", "-oAcquire::Languages=none"]);
-        process::run(apt.args(arguments).current_dir(&work))
+        process::run(apt.args(arguments).current_dir(work))
     };
     apt(&["update"])?;
     apt(&["download", &format!("llvm-{major}-dev/sid")])?;
     // The static libraries in the package are ten times the size of its headers.
     let unpack = "mkdir root && dpkg-deb --fsys-tarfile llvm-*.deb | tar -x -C root ./usr/include";
-    process::run(Command::new("sh").args(["-ec", unpack]).current_dir(&work))?;
-    fs::rename(work.join("root"), unpacked)?;
-    Ok(fs::remove_dir_all(work)?)
+    Ok(process::run(
+        Command::new("sh").args(["-ec", unpack]).current_dir(work),
+    )?)
 }

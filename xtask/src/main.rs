@@ -28,7 +28,8 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "build",
-        "[--dist DIR]: builds the tool, the pass and the runtime into ./dist",
+        "[--every-llvm|--dist DIR]: builds the tool, the pass and the runtime into ./dist; --every-llvm downloads the headers of \
+         all supported versions of LLVM",
         Here(build::run),
     ),
     (
@@ -51,7 +52,7 @@ const COMMANDS: &[Command] = &[
     ("uninstall", "PREFIX: removes that copy", Here(install::uninstall)),
     (
         "package",
-        "writes a .deb and a tarball of ./dist to target/package",
+        "writes a .deb, a tarball and, if rattler-build is installed, a conda package of ./dist to target/package",
         CHECKS,
     ),
     (
@@ -76,6 +77,11 @@ const COMMANDS: &[Command] = &[
         "cluster",
         "[-- COMMAND...]: starts Slurm with three nodes on this machine and checks `--engine slurm`, or runs a command there",
         BENCH,
+    ),
+    (
+        "names",
+        "lists the names that deadheat knows in the standard libraries, and that this system's no longer have",
+        CHECKS,
     ),
     (
         "symbols",

@@ -164,12 +164,13 @@ pub fn unchanged(command: &CompileCommand, cache: &Cache) -> Option<(Key, Module
 }
 
 /// Compiles, for the front end's bitcode; says what clang said if it fails.
-pub fn compile(command: &CompileCommand, clang: &Path, cache: &Cache) -> Result<Vec<u8>, String> {
+pub fn compile(command: &CompileCommand, clang: &[std::ffi::OsString], cache: &Cache) -> Result<Vec<u8>, String> {
+    let (clang, own_options) = clang.split_first().ok_or("clang is not installed")?;
     let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
     let (output, dependencies) = (scratch.path().join("module.bc"), scratch.path().join("module.d"));
     let run = |arguments: &[String]| {
         let mut compiler = Command::new(clang);
-        compiler.current_dir(&command.directory).stdin(Stdio::null());
+        compiler.args(own_options).current_dir(&command.directory).stdin(Stdio::null());
         if command.cxx {
             compiler.arg("--driver-mode=g++");
         }

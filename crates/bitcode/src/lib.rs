@@ -7,7 +7,7 @@
 //!
 //! The order of the result is that of the inputs and of the modules in them, whatever the number of workers.
 //!
-//! Architecture invariant: no LLVM here; it is in the worker, `lib/deadheat/deadheat-lowering`.
+//! Architecture invariant: no LLVM here; it is in the worker, `lib/deadheat/llvm/N/lowering.so`.
 #![forbid(unsafe_code)]
 
 pub mod cache;
@@ -20,6 +20,7 @@ pub mod workers;
 use deadheat_ir::Module;
 use deadheat_wire::lowering::Settings;
 use std::collections::HashMap;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 pub use cache::Cache;
@@ -28,16 +29,16 @@ pub use pieces::{InputKind, Piece};
 /// How to read.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The worker program.
-    pub worker: PathBuf,
+    /// The worker's command, or why there is none. That is an error only if a module must be lowered.
+    pub worker: Result<Vec<OsString>, String>,
     /// Workers at the same time.
     pub jobs: usize,
     /// How modules are lowered.
     pub settings: Settings,
     /// Where lowered modules are kept; none: nowhere.
     pub cache: Option<PathBuf>,
-    /// Clang 22, for compile databases.
-    pub clang: PathBuf,
+    /// The command of the clang that compiles the files of a compile database. It may be empty if there is no database.
+    pub clang: Vec<OsString>,
     /// Bytes of bitcode of one module, unpacked, above which it is skipped.
     pub largest: u64,
 }
@@ -94,13 +95,8 @@ pub struct Counts {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The worker cannot be started.
-    #[error("cannot run {path}: {source}; it is a part of deadheat that needs libLLVM 22 (apt-get install llvm-22)", path = path.display())]
-    Worker {
-        /// The program.
-        path: PathBuf,
-        /// What the system said.
-        source: std::io::Error,
-    },
+    #[error("{0}")]
+    Worker(std::io::Error),
     /// A compile database that is none.
     #[error("{path}: {reason}", path = path.display())]
     Database {

@@ -10,7 +10,7 @@ use deadheat_wire::lowering::{Reply, Request, Settings};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::ffi::OsString;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -64,10 +64,7 @@ pub fn run(pieces: &[&Piece], cache: &Cache, options: &Options) -> Result<Vec<Ou
         }
     });
     if let Some(source) = failed.into_inner().unwrap_or_else(PoisonError::into_inner) {
-        return Err(ReadError::Worker {
-            path: options.worker.clone(),
-            source,
-        });
+        return Err(ReadError::Worker(source));
     }
     Ok(outcomes
         .into_inner()
@@ -171,8 +168,10 @@ struct Worker {
 }
 
 impl Worker {
-    fn start(path: &Path, settings: &Settings) -> io::Result<Worker> {
-        let mut command = Command::new(path);
+    fn start(words: &Result<Vec<OsString>, String>, settings: &Settings) -> io::Result<Worker> {
+        let words = words.as_ref().map_err(|why| io::Error::other(why.clone()))?;
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]);
         let said = tempfile::tempfile()?;
         command
             .stdin(Stdio::piped())

@@ -37,8 +37,8 @@ fn split(text: &str) -> (String, String) {
     (join(&plan.ours), join(&plan.theirs))
 }
 
-const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fno-optimize-sibling-calls -fpass-plugin=/dh/libdeadheat_pass.so \
-     -Xclang -load -Xclang /dh/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values \
+const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fno-optimize-sibling-calls -fpass-plugin=/dh/llvm/22/libdeadheat_pass.so \
+     -Xclang -load -Xclang /dh/llvm/22/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values \
      -Xclang -fexperimental-assignment-tracking=disabled -mllvm -enable-shrink-wrap=false \
      -Xclang -fexperimental-sanitize-metadata=atomics";
 /// Where `deadheat.h` is.

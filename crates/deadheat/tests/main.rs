@@ -32,6 +32,7 @@ mod replaying;
 mod reports;
 mod rough_use;
 mod rust;
+mod rust_toolchain;
 mod scanning;
 mod search;
 mod selecting;

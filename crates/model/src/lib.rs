@@ -25,7 +25,7 @@ pub mod work;
 pub use access::{Access, AccessKind, ByteRange};
 pub use finding::{Evidence, FindingKind, Harm, HarmKind, Verdict};
 pub use function_span::{FunctionSpan, FunctionSpans};
-pub use libraries::Known;
+pub use libraries::{Known, RUST_DEPENDENCIES};
 pub use misuse::MisuseKind;
 pub use object::{LockMode, ObjectId, ObjectKind};
 pub use operation::{CyclePart, Operation, WaitReason, Wanted};

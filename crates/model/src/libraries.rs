@@ -1,5 +1,8 @@
 //! What deadheat knows about other people's code by the names of its files and functions.
 
+/// The directory of the crates that Rust's standard library depends on, in older and in current releases.
+pub const RUST_DEPENDENCIES: [&str; 2] = ["/rust/deps/", "/cargo/registry/25cdd57fae9f0462/"];
+
 /// A kind of code that is recognised by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Known {
@@ -57,7 +60,7 @@ impl Known {
             ],
             // Some releases of rustc name their files from the top of their own tree.
             Known::System => &[
-                "/usr/", "/rustc/", "/rust/deps/",
+                "/usr/", "/rustc/", RUST_DEPENDENCIES[0], RUST_DEPENDENCIES[1],
                 "library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/",
             ],
             Known::Checkout => &["/usr/src/", "/usr/local/src/"],
@@ -88,7 +91,7 @@ impl Known {
                 "Arc<std::thread::", "Weak<std::thread::",
                 "Arc<std::sync::mpmc::context::", "Weak<std::sync::mpmc::context::",
             ],
-            Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/", "/sync/futex/"],
+            Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sync/futex/"],
             Known::LockSlowPath => &[
                 "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
                 "lock_shared_slow", "LockSlow",

@@ -1,4 +1,4 @@
-// A program that compiles one module of bitcode with the pass, as `clang -x ir -c -fPIC` would. It is linked with the LLVM
+// A program that compiles one module of bitcode with the pass, as `clang -x ir -c -fPIC` would. `host.c` runs it with the LLVM
 // library of a Rust toolchain, so that Rust needs no clang of that version.
 //
 // It takes clang's options -fpass-plugin=FILE, -mllvm OPTION, -O0, -O1, -fvectorize and -o FILE, and ignores all others. The
@@ -77,7 +77,7 @@ int fail(const Twine &Message) {
 }
 } // namespace
 
-int main(int Count, char **Words) {
+__attribute__((visibility("default"))) int main(int Count, char **Words) {
   Request R = parse(Count, Words);
   LLVMInitializeX86TargetInfo();
   LLVMInitializeX86Target();

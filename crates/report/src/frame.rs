@@ -127,7 +127,11 @@ impl Frame {
 
     /// Whether it is in a header of the system or in Rust's library: not the user's code.
     pub fn of_system(&self) -> bool {
-        Known::System.starts(&self.file) || self.file.contains("/rustlib/src/rust/library/") || self.is_pythons()
+        // A toolchain outside /usr, such as conda's, has these directories below its own.
+        let is_standard = ["/rustlib/src/rust/library/", "/include/c++/"]
+            .iter()
+            .any(|part| self.file.contains(part));
+        Known::System.starts(&self.file) || is_standard || self.is_pythons()
     }
 }
 

@@ -23,6 +23,10 @@ use deadheat_model::Harm;
 use std::fmt;
 use std::time::Duration;
 
+/// What a user loses if code calls the ThreadSanitizer interface.
+pub const SANITIZER_LOSSES: &str = "In that code, weak memory orders and races in string functions are missed, a race is proven only \
+                                    if both threads can be paused at it, and `scan` and `explore` do not work";
+
 /// Files or inputs that one notice names.
 const MAX_NAMES: usize = 4;
 
@@ -297,8 +301,14 @@ impl Notice {
     fn from_text(text: String) -> Notice {
         match text.strip_prefix(COUNTER) {
             Some(counter) => Notice::Counter(counter.into()),
+            None if text == Limit::SanitizerCode.to_string() => Limit::SanitizerCode.into(),
             None => Notice::Text(text),
         }
+    }
+
+    /// Whether the notice says that code has ThreadSanitizer's instrumentation in place of the pass.
+    pub fn is_weaker_mode(&self) -> bool {
+        *self == Notice::Limit(Limit::SanitizerCode)
     }
 
     fn is_counter(&self) -> bool {
@@ -603,10 +613,7 @@ impl fmt::Display for Limit {
                 libraries.join(", ")
             ),
             Limit::UnusableLibrary { library, why } => write!(f, "races inside {library} are not detected: {why}"),
-            Limit::SanitizerCode => f.write_str(
-                "some code is instrumented for ThreadSanitizer, which hides synchronisation in inline assembly, so a \
-                 race is proven only when both threads were paused at the accesses",
-            ),
+            Limit::SanitizerCode => write!(f, "some code has ThreadSanitizer's instrumentation, and not deadheat's. {SANITIZER_LOSSES}"),
             Limit::NotModelled { call, count } => write!(
                 f,
                 "`{call}` is not modelled (called {count} times): schedules around it are not controlled, so bugs that depend on it may be missed"

@@ -25,6 +25,8 @@ pub struct Options {
     pub tests_printed: bool,
     /// What gives exit status 1. In JUnit, a suspected finding that does is a failure too.
     pub fail_on: Option<crate::exit::Threshold>,
+    /// What the user must do to get the pass, if some code has ThreadSanitizer's instrumentation.
+    pub pass_remedy: Option<String>,
     /// Where and when a page is written.
     pub provenance: Option<Provenance>,
 }

@@ -15,18 +15,20 @@ mod licences;
 mod links;
 mod lint;
 mod matrix;
+mod names;
 mod package;
 mod queue;
 mod symbols;
 mod test;
 
-use xtask::{Outcome, build, dependencies, install, layout, process};
+use xtask::{Outcome, build, dependencies, install, layout, llvm_parts, process};
 
 fn main() -> std::process::ExitCode {
     xtask::main(|name, arguments| match name {
         "cases" => cases::run(arguments),
         "lint" => lint::run(arguments),
         "matrix" => matrix::run(arguments),
+        "names" => names::run(arguments),
         "package" => package::run(arguments),
         "symbols" => symbols::run(arguments),
         "test" => test::run(arguments),

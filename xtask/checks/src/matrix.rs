@@ -11,11 +11,12 @@ use std::process::Command;
 use crate::{Outcome, cases, layout, process, symbols};
 
 /// Each release, and what it needs beside `g++`.
-const RELEASES: [(&str, &str); 3] = [
+const RELEASES: [(&str, &str); 4] = [
     ("bullseye", "make"),
+    ("bookworm", "make"),
     // Its libc++.so is version 19, whichever headers are installed.
     ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev,libcli11-dev"),
-    ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
+    ("sid", "clang-22,lld-22,libomp-22-dev,clang-21,clang-23"),
 ];
 
 /// What is changed.
@@ -25,6 +26,10 @@ enum Factor {
     Sysroot(&'static str),
     /// Everything runs in this release, with this clang.
     Root(&'static str, &'static str),
+    /// The Rust cases run in Debian 12 without any clang or LLVM.
+    RustOnly,
+    /// The conda package from `make package` is the tool, in Debian 12 without another clang.
+    Conda,
     /// This machine's clang of this name compiles.
     Clang(&'static str),
     /// C++ programs use libc++, in Debian 13.
@@ -33,13 +38,15 @@ enum Factor {
     Allocator(&'static str),
 }
 
-const ROWS: [(&str, Factor); 10] = [
+const ROWS: [(&str, Factor); 12] = [
     ("debian-11", Factor::Sysroot("bullseye")),
     ("debian-13", Factor::Root("trixie", "clang-22")),
     ("debian-sid", Factor::Root("sid", "clang-22")),
     ("clang-19", Factor::Clang("clang-19")),
     ("clang-21", Factor::Root("sid", "clang-21")),
     ("clang-23", Factor::Root("sid", "clang-23")),
+    ("rust-only", Factor::RustOnly),
+    ("conda", Factor::Conda),
     ("libc++", Factor::Libcxx),
     ("jemalloc", Factor::Allocator("libjemalloc.so.2")),
     ("mimalloc", Factor::Allocator("libmimalloc.so.2")),
@@ -73,6 +80,11 @@ pub fn run(arguments: &[String]) -> Outcome {
             let directory = root(release)?.join("usr/lib/x86_64-linux-gnu");
             let libraries = ["libc.so.6", "libstdc++.so.6"].map(|file| directory.join(file).display().to_string());
             failed.extend(symbols::run(&libraries).is_err().then_some(name));
+            let names = process::run(changed(factor, &std::env::current_exe()?)?.arg("names"));
+            failed.extend((names.is_err() && !failed.contains(&name)).then_some(name));
+        }
+        if matches!(factor, Factor::Conda) {
+            install_conda_package()?;
         }
         check_in_effect(factor).map_err(|error| format!("{name}: {error}"))?;
         for choice in &choices {
@@ -81,6 +93,9 @@ pub fn run(arguments: &[String]) -> Outcome {
             if matches!(factor, Factor::Sysroot("bullseye")) {
                 // Its libstdc++ has no `std::barrier`.
                 cases.args(["--skip", "cpp/sync/barrier"]);
+            }
+            if matches!(factor, Factor::RustOnly) {
+                cases.args(["--filter", "rust/"]);
             }
             if matches!(factor, Factor::Allocator(_)) {
                 // Only glibc's allocator notices a double free of a large block.
@@ -120,11 +135,19 @@ fn check_in_effect(factor: Factor) -> Outcome {
             false => Err(format!("{library} is not installed; `cargo xtask deps --tests` installs it").into()),
         };
     }
-    let mut compiler = changed(factor, &layout::dist().join(layout::part::TOOL))?;
+    let prefix = match factor {
+        Factor::RustOnly => return Ok(()),
+        Factor::Conda => conda_environment(),
+        _ => layout::dist(),
+    };
+    let mut compiler = changed(factor, &prefix.join(layout::part::TOOL))?;
     let output = compiler.args(["cc", "-###", "-xc", "/dev/null"]).output()?;
     match String::from_utf8_lossy(&output.stderr) {
         told if told.contains("-fpass-plugin=") => Ok(()),
-        told => Err(format!("the pass is not used; are clang and its LLVM headers installed?\n{told}").into()),
+        told => Err(format!(
+            "the pass is not used; is clang installed, and was the tool built with `--every-llvm`?\n{told}"
+        )
+        .into()),
     }
 }
 
@@ -137,6 +160,11 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
         Factor::Libcxx => {
             command = changed(Factor::Root("trixie", "clang-22"), program)?;
             command.env("DEADHEAT_CLANG", libcxx_compiler()?)
+        }
+        Factor::RustOnly => return changed(Factor::Root("bookworm", ""), program),
+        Factor::Conda => {
+            command = changed(Factor::RustOnly, program)?;
+            command.env("DEADHEAT_DIST", conda_environment())
         }
         Factor::Allocator(library) => command.env(cases::PRELOAD, library),
         Factor::Root(release, clang) => {
@@ -152,6 +180,20 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
         }
     };
     Ok(command)
+}
+
+fn conda_environment() -> PathBuf {
+    layout::target().join("conda-environment")
+}
+
+/// Installs the conda package from its file, as a user would.
+fn install_conda_package() -> Outcome {
+    let mut micromamba = Command::new("micromamba");
+    micromamba
+        .args(["create", "--quiet", "--yes", "--prefix"])
+        .arg(conda_environment());
+    micromamba.arg("--channel").arg(layout::target().join("package/conda"));
+    Ok(process::run(micromamba.args(["--channel", "conda-forge", "deadheat"]))?)
 }
 
 /// The root directory of a release, which is installed if it is missing.

@@ -1,13 +1,20 @@
-//! `cargo xtask package`: a Debian package and a relocatable tarball of the built installation, in `target/package`.
+//! `cargo xtask package`: a Debian package, a relocatable tarball and a conda package of the built installation, in
+//! `target/package`.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use object::Object;
+
 use crate::layout::{self, part};
-use crate::{Outcome, install, licences, process};
+use crate::{Outcome, install, licences, llvm_parts, process};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The Debian packages of the compilers for which there is a pass.
+const CLANGS: &str = "clang-22 | clang-23 | clang-21 | clang-20 | clang-19";
+/// The newest symbol versions that the programs may use: those of Red Hat Enterprise Linux 9.
+const NEWEST_SYMBOLS: [(&str, u32); 3] = [("GLIBC_2.", 34), ("GLIBCXX_3.4.", 29), ("CXXABI_1.3.", 13)];
 /// The files and directories of the repository that the packages have in `share/doc/deadheat`.
 pub const DOCUMENTS: [&str; 8] = [
     "README.md",
@@ -20,7 +27,7 @@ pub const DOCUMENTS: [&str; 8] = [
     "skills",
 ];
 
-/// Writes both files.
+/// Writes the packages.
 pub fn run(arguments: &[String]) -> Outcome {
     if !arguments.is_empty() {
         return Err("usage: cargo xtask package".into());
@@ -36,6 +43,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "--sort=name", "-czf"]);
     process::run(tar.arg(&tarball).arg("-C").arg(&output).arg(&name))?;
+    conda_package(&tree, &output)?;
 
     fs::create_dir_all(root.join("DEBIAN"))?;
     fs::rename(&tree, root.join("usr"))?;
@@ -43,7 +51,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     let share = root.join("usr/share");
     process::run(Command::new("gzip").arg("-9nr").arg(share.join("man")))?;
     fs::rename(share.join("zsh/site-functions"), share.join("zsh/vendor-completions"))?;
-    fs::write(root.join("DEBIAN/control"), control(&glibc_version()?))?;
+    fs::write(root.join("DEBIAN/control"), control())?;
     let package = output.join(format!("deadheat_{VERSION}_amd64.deb"));
     let mut dpkg = Command::new("dpkg-deb");
     process::run(dpkg.args(["--root-owner-group", "--build"]).arg(&root).arg(&package))?;
@@ -56,7 +64,13 @@ pub fn run(arguments: &[String]) -> Outcome {
 /// programs keep their symbols.
 fn stage(prefix: &Path) -> Outcome {
     install::copy_dist(prefix)?;
-    let programs = [part::TOOL, part::PASS, part::LOWERING].map(|file| prefix.join(file));
+    let mut programs = Vec::from([part::TOOL, part::LLVM_HOST].map(|file| prefix.join(file)));
+    for major in llvm_parts::VERSIONS {
+        let parts = fs::read_dir(prefix.join(part::LLVM).join(major.to_string()));
+        let parts = parts.map_err(|_| format!("the pass for LLVM {major} is not built; `make package` builds it"))?;
+        programs.extend(parts.flatten().map(|file| file.path()));
+    }
+    programs.iter().try_for_each(|program| check_symbol_versions(program))?;
     process::run(Command::new("llvm-strip-22").args(programs))?;
     let documents = prefix.join("share/doc/deadheat");
     // Files that git ignores, such as a store among the examples, are left out.
@@ -81,13 +95,48 @@ fn stage(prefix: &Path) -> Outcome {
     )?)
 }
 
-/// The programs need at least the C library that they were built with.
-fn glibc_version() -> Result<String, String> {
-    let text = process::output(Command::new("getconf").arg("GNU_LIBC_VERSION"))?;
-    Ok(text.trim().trim_start_matches("glibc ").to_owned())
+/// Fails if a program would not start on the oldest supported system.
+fn check_symbol_versions(program: &Path) -> Outcome {
+    let data = fs::read(program)?;
+    let file = object::File::parse(&*data)?;
+    let names = file
+        .section_by_name(".dynstr")
+        .map(|section| object::ObjectSection::data(&section))
+        .transpose()?;
+    let is_too_new = |name: &&str| {
+        NEWEST_SYMBOLS
+            .iter()
+            .any(|(prefix, last)| name.strip_prefix(prefix).and_then(|n| n.parse().ok()) > Some(*last))
+    };
+    match String::from_utf8_lossy(names.unwrap_or_default())
+        .split('\0')
+        .find(is_too_new)
+    {
+        Some(version) => Err(format!("{} needs {version}; build the packages on Debian 12", program.display()).into()),
+        None => Ok(()),
+    }
 }
 
-fn control(glibc: &str) -> String {
+/// Builds the conda package from the staged `tree`, if its builder is installed.
+fn conda_package(tree: &Path, output: &Path) -> Outcome {
+    const BUILDER: &str = "rattler-build";
+    if Command::new(BUILDER).arg("--version").output().is_err() {
+        eprintln!("{BUILDER} is not installed, so there is no conda package");
+        return Ok(());
+    }
+    let channel = output.join("conda");
+    let mut builder = Command::new(BUILDER);
+    builder.args(["build", "--quiet", "--channel", "conda-forge", "--recipe"]);
+    builder
+        .arg(layout::root().join("packaging/recipe.yaml"))
+        .arg("--output-dir")
+        .arg(&channel);
+    process::run(builder.env("DEADHEAT_VERSION", VERSION).env("DEADHEAT_TREE", tree))?;
+    eprintln!("wrote the conda channel {}", channel.display());
+    Ok(())
+}
+
+fn control() -> String {
     format!(
         "Package: deadheat
 Version: {VERSION}
@@ -95,9 +144,9 @@ Architecture: amd64
 Maintainer: The deadheat project
 Section: devel
 Priority: optional
-Depends: libc6 (>= {glibc}), libgcc-s1, libstdc++6, libc6-dev, clang-22 | clang-23 | clang-21 | clang-19
-Recommends: lld-22 | lld, g++, llvm-22-dev | llvm-23-dev | llvm-21-dev | llvm-19-dev
-Suggests: gdb, git, libomp-22-dev, python3-dev
+Depends: libc6 (>= 2.34), libgcc-s1, libstdc++6, libc6-dev, gcc | c-compiler | {CLANGS}
+Recommends: {CLANGS}, g++
+Suggests: lld, gdb, git, libomp-22-dev, python3-dev
 Description: finds, proves and replays concurrency bugs
  deadheat finds data races, deadlocks and atomicity violations in C, C++ and
  Rust programs, and proves them by making them happen.

@@ -170,7 +170,7 @@ fn repeats(program: &Path, argument: &str, output: &str, end: EndKind) {
 #[test]
 fn registers_are_kept_at_sites() {
     let mut plugin = OsString::from("-fpass-plugin=");
-    plugin.push(dist().join("lib/deadheat/libdeadheat_pass.so"));
+    plugin.push(dist().join("lib/deadheat/llvm/22/libdeadheat_pass.so"));
     let program = build_with("registers.c", &["-mavx2".as_ref(), &plugin]);
     assert_eq!(run(&program, "", random(3), "registers").output, "1\n");
 }
@@ -321,7 +321,10 @@ fn trace(program: &Path, argument: &str) -> (Vec<Node>, Vec<Constraint>) {
 #[test]
 fn symbolic_traces_repeat() {
     let library = dist().join("lib/deadheat");
-    let (pass, models) = (library.join("libdeadheat_pass.so"), library.join("deadheat_models.o"));
+    let (pass, models) = (
+        library.join("llvm/22/libdeadheat_pass.so"),
+        library.join("deadheat_models.o"),
+    );
     let mut plugin = OsString::from("-fpass-plugin=");
     plugin.push(&pass);
     let words: [&OsStr; 8] = [

@@ -181,11 +181,11 @@ mod tests {
 
     fn options(directory: Option<&Path>) -> ReadOptions {
         ReadOptions {
-            worker: PathBuf::new(),
+            worker: Ok(Vec::new()),
             jobs: 1,
             settings: crate::scan::ReadSettings::default(),
             cache: directory.map(Path::to_owned),
-            clang: "clang".into(),
+            clang: Vec::new(),
             largest: 1 << 20,
         }
     }

@@ -121,7 +121,7 @@ fn is_framework(frame: &Frame) -> bool {
 }
 
 fn is_system(frame: &Frame) -> bool {
-    frame.of_system() && !frame.of_user() || is_framework(frame) || frame.file.contains("/include/c++/")
+    frame.of_system() && !frame.of_user() || is_framework(frame)
 }
 
 fn is_runtime(frame: &Frame) -> bool {

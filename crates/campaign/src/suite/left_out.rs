@@ -16,8 +16,8 @@ pub use deadheat_pairs::Assumptions;
 /// How the bitcode is read, and what is assumed.
 #[derive(Clone, Debug)]
 pub struct Reading {
-    /// The worker that lowers bitcode.
-    pub worker: PathBuf,
+    /// The command of the worker that lowers bitcode, or why there is none.
+    pub worker: Result<Vec<std::ffi::OsString>, String>,
     /// Workers at the same time.
     pub jobs: usize,
     /// Where lowered modules are kept.
@@ -76,7 +76,7 @@ fn read(file: &Path, reading: &Reading, notices: &mut Vec<String>) -> Result<(Co
             ..ReadSettings::default()
         },
         cache: reading.cache.clone(),
-        clang: PathBuf::new(),
+        clang: Vec::new(),
         largest: LARGEST,
     };
     let read =

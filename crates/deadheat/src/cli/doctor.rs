@@ -62,6 +62,13 @@ pub fn doctor() -> ExitCode {
 }
 
 fn processor() -> Result<String, String> {
+    if let Some(emulator) = emulator() {
+        return Err(format!(
+            "deadheat runs under the user-mode emulator {}, which lacks the kernel features that a hunt needs; use an x86-64 \
+             machine, or a virtual machine with an x86-64 kernel",
+            emulator.display()
+        ));
+    }
     match std::env::consts::ARCH {
         "x86_64" if !has_fsgsbase() => {
             Err("no FSGSBASE; it needs Linux 5.9 or later and a processor from 2012 or later".into())
@@ -69,6 +76,13 @@ fn processor() -> Result<String, String> {
         "x86_64" => Ok("x86-64".into()),
         other => Err(format!("{other}; deadheat works on x86-64 Linux only")),
     }
+}
+
+/// The user-mode emulator that runs this process. It shows the emulated program as `/proc/self/exe`, but not under the
+/// thread's other names.
+fn emulator() -> Option<PathBuf> {
+    let real = std::fs::read_link("/proc/thread-self/exe").ok()?;
+    (real != std::fs::read_link("/proc/self/exe").ok()?).then_some(real)
 }
 
 /// Whether programs may set the GS base, as detection does.
@@ -121,7 +135,7 @@ fn rustc() -> Result<String, String> {
     }
     toolchain.sites().map_err(|e| e.to_string())?;
     if let Err(why) = toolchain.plugin() {
-        return Err(format!("{} works through ThreadSanitizer's interface: {why}", toolchain.release));
+        return Err(toolchain.fallback(&why));
     }
     Ok(format!("{} with LLVM {}", toolchain.release, toolchain.llvm))
 }

@@ -212,6 +212,8 @@ fn options(output: &Output, store: Option<&Path>, report: Option<&Report>) -> fo
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),
         fail_on: Some(output.fail_on),
+        pass_remedy: (report.filter(|report| report.notices.iter().any(Notice::is_weaker_mode)))
+            .map(|_| crate::driver::fallback::remedy()),
         ..format::Options::default()
     }
 }

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 const LAUNCHER: &str = deadheat_campaign::confirm::PYTHON_LAUNCHER;
 /// The script beside the launcher that runs pytest.
 pub const PYTEST_SCRIPT: &str = "deadheat_pytest.py";
-const VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 14);
+const VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 15);
 /// The launcher's frames count as the system's.
 const SOURCE_DIRECTORY: &str = "/usr/share/deadheat/python";
 
@@ -35,7 +35,7 @@ const OTHERS: [(&str, &str); 4] = sources!("lists.c", "hooks.h", "launcher.h", "
 pub enum PythonError {
     #[error("`{0}` does not start as a Python interpreter: {1}")]
     Start(String, String),
-    #[error("{0} is {1}; deadheat supports CPython 3.11 to 3.14. Make a virtual environment with one of those")]
+    #[error("{0} is {1}; deadheat supports CPython 3.11 to 3.15. Make a virtual environment with one of those")]
     Version(PathBuf, String),
     #[error(
         "{0} has no shared library {1}, which deadheat needs to run it. Install that (on Debian: apt-get install libpython3-dev), \
@@ -118,7 +118,7 @@ fn launcher(name: &OsStr) -> Result<PathBuf, PythonError> {
         return Err(PythonError::NoHeaders(executable, python.include));
     }
     let parts = crate::driver::installation::directory();
-    let built_with = ["deadheat_rt.o", "libdeadheat_pass.so"].map(|part| hash_file(&parts.join(part)).ok());
+    let built_with = ["deadheat_rt.o", crate::driver::installation::PASS].map(|part| hash_file(&parts.join(part)).ok());
     let key = (&python, built_with, UNINSTRUMENTED, OTHERS);
     let entry = cache::entry("python", key, |directory| build(&python, &library, directory));
     Ok(entry
@@ -159,7 +159,7 @@ fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<(
     };
     let clang = crate::driver::uninstrumented_compiler().map_err(io::Error::other)?;
     common(
-        Command::new(clang)
+        crate::driver::clang::command(&clang)
             .args(["-c", "-fvisibility=hidden"])
             .args(UNINSTRUMENTED.map(|(name, _)| name)),
     )?;

@@ -40,9 +40,11 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         _ => {}
     }
     let clang = match installation::clang() {
-        Ok(clang) => clang,
-        Err(error) if !scan.compile_commands.is_empty() => return failed(&error),
-        Err(_) => "clang-22".into(),
+        Ok(clang) => crate::driver::clang::command_words(&clang),
+        Err(error) if !scan.compile_commands.is_empty() => {
+            return failed(&format!("{error}. To install it: {}", crate::driver::fallback::install_clang()));
+        }
+        Err(_) => Vec::new(),
     };
     let models = match models(&scan.models) {
         Ok(models) => models,
@@ -126,7 +128,7 @@ pub fn warnings(program: &Path, store: &Path, hunt: &deadheat_campaign::Options)
             ..Default::default()
         },
         cache: Some(store.join("modules")),
-        clang: "clang-22".into(),
+        clang: Vec::new(),
         largest: LARGEST,
     };
     let linked = scan::read(&[program.to_path_buf()], &[], &options).map_err(|error| error.to_string())?;

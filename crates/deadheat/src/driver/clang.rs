@@ -1,6 +1,6 @@
 //! Which clang compiles the user's code, and its version.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -8,12 +8,13 @@ use std::process::{Command, Stdio};
 use object::{Object, ObjectSection, ReadCache};
 
 use super::error::DriverError;
-use super::installation::which_other;
+use super::installation::{self, which_other};
+use super::llvm_parts;
 
-/// The version of LLVM that the installed pass and worker are built for.
-pub const PREBUILT: u32 = 22;
+/// The version of LLVM whose pass every installation has.
+pub const USUAL: u32 = 22;
 /// The versions for which there is a pass, in the order in which their clang is looked for.
-pub const SUPPORTED: [u32; 4] = [PREBUILT, 23, 21, 19];
+pub const SUPPORTED: [u32; 5] = [USUAL, 23, 21, 20, 19];
 
 /// An installed clang.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,21 +31,17 @@ impl Clang {
         match std::env::var_os("DEADHEAT_CLANG").filter(|name| !name.is_empty()) {
             Some(name) => Clang::named(&name)
                 .ok_or_else(|| format!("DEADHEAT_CLANG names {}, which is not a program", name.display())),
-            None => (SUPPORTED.into_iter().find_map(Clang::installed))
+            None => (Clang::with_pass())
                 .or_else(|| Clang::named("clang".as_ref()))
-                .ok_or_else(|| {
-                    "clang is not installed. On Debian: apt-get install clang-22 lld-22 (see https://apt.llvm.org \
-                     where the release has no such package); or name it by DEADHEAT_CLANG"
-                        .to_owned()
-                }),
+                .ok_or_else(|| "clang is not installed".to_owned()),
         }
         .map_err(DriverError::NoClang)
     }
 
-    /// A clang of this version, preferably the user's.
-    pub fn of_version(major: u32) -> Option<Clang> {
-        let chosen = Clang::find().ok().filter(|clang| clang.major == major);
-        chosen.or_else(|| Clang::installed(major))
+    /// The first installed clang for which this installation has a pass.
+    pub fn with_pass() -> Option<Clang> {
+        let mut versions = SUPPORTED.into_iter().filter(|major| llvm_parts::pass(*major).is_ok());
+        versions.find_map(Clang::installed)
     }
 
     /// A clang that reads the bitcode in these files: the user's, unless a newer one has compiled them.
@@ -61,7 +58,10 @@ impl Clang {
     }
 
     fn installed(major: u32) -> Option<Clang> {
-        let names = [format!("clang-{major}"), format!("/usr/lib/llvm-{major}/bin/clang")];
+        let name = PathBuf::from(format!("clang-{major}"));
+        // The conda package has its clang beside the tool, whether or not its environment is active.
+        let beside = installation::bin().join(&name);
+        let names = [name, format!("/usr/lib/llvm-{major}/bin/clang").into(), beside];
         let path = names.iter().find_map(|name| which_other(name.as_ref()))?;
         Some(Clang { path, major })
     }
@@ -73,9 +73,41 @@ impl Clang {
             let output = Command::new(&path).arg("--version").stdin(Stdio::null()).output();
             version_in(&output.ok()?.stdout)
         };
-        let major = version_in_name(&path).or_else(asked).unwrap_or(PREBUILT);
+        let major = version_in_name(&path).or_else(asked).unwrap_or(USUAL);
         Some(Clang { path, major })
     }
+}
+
+/// A compiler's command, with the options that make it use the system's headers and libraries.
+///
+/// Only conda's clang needs any. It would use a root directory of its own, in which a project finds none of its dependencies.
+/// That root still serves where the system has no headers, and a `--sysroot` of the user's comes later and wins.
+pub fn command_words(compiler: &Path) -> Vec<OsString> {
+    let mut words = vec![OsString::from(compiler)];
+    let is_clang = compiler
+        .file_name()
+        .is_some_and(|name| name.to_string_lossy().contains("clang"));
+    let prefix = compiler
+        .ancestors()
+        .nth(2)
+        .filter(|prefix| is_clang && prefix.join("conda-meta").is_dir());
+    if let Some(prefix) = prefix.filter(|_| Path::new("/usr/include/stdio.h").exists()) {
+        words.push("--sysroot=/".into());
+        if !Path::new("/usr/include/c++").exists() {
+            words.push(OsString::from_iter([
+                OsStr::new("--gcc-toolchain="),
+                prefix.as_os_str(),
+            ]));
+        }
+    }
+    words
+}
+
+/// The same as a command.
+pub fn command(compiler: &Path) -> Command {
+    let mut command = Command::new(compiler);
+    command.args(&command_words(compiler)[1..]);
+    command
 }
 
 fn version_in_name(path: &Path) -> Option<u32> {
@@ -104,7 +136,11 @@ fn compiled_by(file: &Path) -> Option<u32> {
 /// Whether rustc has compiled the user's code in a file. The runtime is Rust too, but names no compiler.
 pub fn has_rust(file: &Path) -> bool {
     let names_rustc = |comment: Vec<u8>| memchr::memmem::find(&comment, b"rustc version").is_some();
-    file.extension().is_some_and(|extension| extension == "rlib") || comment(file).is_some_and(names_rustc)
+    match file.extension().and_then(OsStr::to_str) {
+        Some("rlib") => true,
+        Some("bc") => std::fs::read(file).is_ok_and(names_rustc),
+        _ => comment(file).is_some_and(names_rustc),
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use deadheat_campaign::report::notice::SANITIZER_LOSSES;
+
 use super::clang::Clang;
 use super::error::DriverError;
 use super::frontend::Frontend;
@@ -67,10 +69,10 @@ impl Compiler {
     /// What the user loses by a fallback.
     pub fn fallback(&self) -> Option<String> {
         Some(format!(
-            "{}, so {} instruments the code for ThreadSanitizer's interface. `scan` and `explore` do not work then, \
-             native runs are slower, and races in string functions are missed",
+            "{}, so {} instruments the code for ThreadSanitizer's interface. {SANITIZER_LOSSES}. To get the full tool: {}",
             self.no_pass.as_ref()?,
-            self.program.display()
+            self.program.display(),
+            super::fallback::command_for_c()?
         ))
     }
 }

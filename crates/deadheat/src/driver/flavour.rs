@@ -20,7 +20,7 @@ use deadheat_campaign::confirm::run::tied::tie_to_this_thread;
 use deadheat_campaign::hash::Fnv;
 use object::{Object, ObjectSection};
 
-use self::modules::{Compiler, Module};
+use self::modules::{Backend, Compiler, Module};
 use super::clang::Clang;
 use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
@@ -40,6 +40,9 @@ pub enum FlavourError {
     /// The parts or clang.
     #[error(transparent)]
     Driver(#[from] DriverError),
+    /// No clang has a pass. The text is the command that installs one.
+    #[error("the symbolic build needs clang 19 to 23. To install it: {0}")]
+    NoClang(String),
     /// Reading or writing.
     #[error("{0}: {1}")]
     File(PathBuf, std::io::Error),
@@ -76,18 +79,19 @@ pub fn symbolic(
         move |error| FlavourError::File(path, error)
     };
     let bytes = fs::read(program).map_err(file(program))?;
-    let clang = Clang::for_bitcode(&[program.to_owned()])?;
+    let clang = Clang::for_bitcode(&[program.to_owned()]).ok().filter(|clang| llvm_parts::pass(clang.major).is_ok());
     let unavailable = |why: Unavailable| FlavourError::Compiler(why.to_string());
-    let pass = llvm_parts::pass(clang.major).map_err(unavailable)?;
-    let (generator, generator_pass) = match Llvm::of_newer_rustc(&[program.to_owned()], Some(&clang)) {
-        Some(llvm) => (llvm.code_generator().map_err(unavailable)?, llvm_parts::pass(llvm.major).map_err(unavailable)?),
-        None => (clang.path.clone(), pass.clone()),
+    let with_pass = |command, major| llvm_parts::pass(major).map(|pass| Backend { command, pass }).map_err(unavailable);
+    let for_source = clang.as_ref().map(|clang| with_pass(super::clang::command_words(&clang.path), clang.major)).transpose()?;
+    let for_bitcode = match Llvm::of_newer_rustc(&[program.to_owned()], clang.as_ref()) {
+        Some(llvm) => with_pass(llvm.code_generator().map_err(unavailable)?, llvm.major)?,
+        None => for_source.clone().ok_or_else(|| FlavourError::NoClang(super::fallback::install_clang()))?,
     };
-    let parts = Parts { pass, ..Parts::find()? };
+    let parts = Parts::find()?;
     // A flavour is as good as the plugin and the runtime that it was made with.
     let mut hash = Fnv::default();
     hash.bytes(&bytes);
-    for part in [&parts.pass, &parts.runtime, &models(touches)] {
+    for part in [&for_bitcode.pass, &parts.runtime, &models(touches)] {
         stamp(part, &mut hash).map_err(file(part))?;
     }
     hash.bytes(&[touches.into()]).text(cxx_library::SOURCE);
@@ -128,8 +132,8 @@ pub fn symbolic(
         let libraries = record.inputs.iter().filter_map(|input| Library::at(Path::new(&input.path)));
         modules.extend(libraries.flat_map(|library| library.shared_generics()).map(Module::Shipped));
     }
-    modules.extend(cxx_library::used_by(&elf).map(Module::CxxLibrary));
-    let mut compiler = Compiler::new([&clang.path, &parts.pass], [&generator, &generator_pass], touches, work.path());
+    modules.extend(cxx_library::used_by(&elf).filter(|_| for_source.is_some()).map(Module::CxxLibrary));
+    let mut compiler = Compiler::new(for_source.as_ref().unwrap_or(&for_bitcode), &for_bitcode, touches, work.path());
     compiler.is_quick = is_debug_rust;
     let mut objects = compiler.compile_all(&modules, jobs, report)?;
     for (n, shim) in record.inputs.iter().filter(|i| !i.contents.is_empty()).enumerate() {
@@ -213,17 +217,19 @@ fn link_command(
     let words: Vec<OsString> = record.arguments.iter().map(OsString::from).collect();
     let mut line = CommandLine::parse(language, &words);
     super::thread_sanitizer::remove(&mut line);
-    let mut command = Command::new(installation::clang()?);
+    let compiler = super::compiler::Compiler::for_questions(super::frontend::Frontend::Pass, language)?;
+    let mut command = super::clang::command(&compiler.program);
+    command.args((!compiler.frontend.is_gcc()).then_some("-Qunused-arguments"));
     // A program that was copied elsewhere still links, unless it named libraries by relative paths.
     if Path::new(&record.directory).is_dir() {
         command.current_dir(&record.directory);
     }
-    if language == Language::Cxx {
+    if language == Language::Cxx && !compiler.frontend.is_gcc() {
         command.arg("--driver-mode=g++");
     }
     let mut list = OsString::from("-Wl,--dynamic-list=");
     list.push(&parts.exports);
-    command.arg("--start-no-unused-arguments").arg("-pie").arg(list);
+    command.arg("-pie").arg(list);
     command.args(objects).arg(&parts.runtime).arg(&parts.module).arg(models);
     command.arg(super::plan::SPLIT_LIBC);
     for argument in &line.arguments {
@@ -251,7 +257,7 @@ fn link_command(
             Argument::EndOfOptions => {}
         }
     }
-    command.arg("--end-no-unused-arguments").arg("-o").arg(output);
+    command.arg("-o").arg(output);
     Ok(command)
 }
 

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::error::DriverError;
 
+/// The pass that every installation has, below [`directory`]. The passes for other versions of LLVM change with it.
+pub const PASS: &str = "llvm/22/libdeadheat_pass.so";
+
 /// The parts that compiled programs need, in `lib/deadheat`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parts {
@@ -26,7 +29,7 @@ impl Parts {
     /// The parts in a directory, whether they are there or not.
     pub fn under(directory: &Path) -> Parts {
         Parts {
-            pass: directory.join("libdeadheat_pass.so"),
+            pass: directory.join(PASS),
             runtime: directory.join("deadheat_rt.o"),
             module: directory.join("deadheat_module.o"),
             linker: directory.join("linker/ld"),
@@ -39,7 +42,7 @@ impl Parts {
     pub fn find() -> Result<Parts, DriverError> {
         let directory = directory();
         for name in [
-            "libdeadheat_pass.so",
+            PASS,
             "deadheat_rt.o",
             "deadheat_module.o",
             "deadheat_rt.list",
@@ -104,14 +107,14 @@ fn is_program(path: &Path) -> bool {
 /// A word that changes with any of the parts that go into compiled programs.
 pub fn stamp() -> String {
     let directory = directory();
-    let parts = ["libdeadheat_pass.so", "deadheat_rt.o", "deadheat_module.o"];
+    let parts = [PASS, "deadheat_rt.o", "deadheat_module.o"];
     let hash = parts.iter().fold(0, |hash, name| contents(&directory.join(name), hash));
     format!("{hash:016x}")
 }
 
 /// A word that changes with the pass plugin.
 pub fn pass_stamp() -> String {
-    format!("{:016x}", contents(&directory().join("libdeadheat_pass.so"), 0))
+    format!("{:016x}", contents(&directory().join(PASS), 0))
 }
 
 /// Mixes a file's contents into a hash: FNV-1a over words of eight bytes.

@@ -11,7 +11,6 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use rustix::fs::{MemfdFlags, memfd_create};
 
@@ -35,8 +34,20 @@ const FAST_MALLOC: &str = "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=2000
 /// clang's own children get as much again.
 const LONG: usize = 256 * 1024;
 
+/// Who has started the driver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    /// A user or a build system, which may have compiled the linked objects with the same driver.
+    User,
+    /// rustc, which only links. Its code has the pass whichever C compiler there is.
+    Rustc,
+}
+
 /// Becomes clang. Returns only if that fails.
-pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, DriverError> {
+pub fn run(language: Language, arguments: &[OsString], caller: Caller) -> Result<Infallible, DriverError> {
+    if caller == Caller::User && super::rust::cargo::compiles_for_build_script() {
+        return Err(run_uninstrumented(language, arguments));
+    }
     let mut words = response_file::expand(arguments);
     let wanted = Frontend::take(&mut words)?;
     let mut line = CommandLine::parse(language, &words);
@@ -47,7 +58,7 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
         true => Compiler::choose(wanted, language)?,
         false => Compiler::for_questions(wanted, language)?,
     };
-    let (frontend, fallback, compiler) = (chosen.frontend, chosen.fallback(), chosen.program);
+    let (frontend, compiler) = (chosen.frontend, chosen.program.clone());
     line.frontend = frontend;
     let directory = std::env::current_dir().unwrap_or_default();
     let probe = line.is_probe(&directory);
@@ -59,8 +70,8 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
         Parts::under(&installation::directory())
     };
     let only_bitcode = std::env::var_os(plan::BITCODE_ONLY).is_some();
-    parts.pass = chosen.pass.unwrap_or(parts.pass);
-    let planned = if let (true, Some(why)) = (only_bitcode, &fallback) {
+    parts.pass = chosen.pass.clone().unwrap_or(parts.pass);
+    let planned = if only_bitcode && let Some(why) = chosen.fallback() {
         Err(DriverError::Refused(format!("no bitcode can be kept: {why}")))
     } else if only_bitcode {
         Ok(plan::bitcode_only(&line, &parts, probe))
@@ -81,8 +92,8 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
             return Err(error);
         }
     };
-    if matches!(plan.links, Some(Output::Executable | Output::SharedLibrary)) {
-        plan.warnings.extend(fallback);
+    if caller == Caller::User && !probe && matches!(plan.links, Some(Output::Executable | Output::SharedLibrary)) {
+        plan.warnings.extend(chosen.fallback());
     }
     if !probe {
         tell(&line, &plan, &directory);
@@ -107,7 +118,7 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     }
     let as_written = plan.changes_nothing(&line) && words.len() == arguments.len();
     let long = if as_written { None } else { shorten(&mut all) };
-    let mut command = Command::new(&compiler);
+    let mut command = super::clang::command(&compiler);
     command.args(&all).envs(prefix_map::for_pass(&line));
     if std::env::var_os(TUNABLES).is_none() {
         command.env(TUNABLES, FAST_MALLOC);
@@ -121,6 +132,19 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
         program: compiler,
         source: error,
     })
+}
+
+/// Becomes the compiler that a build would use without deadheat. Returns only if that fails.
+fn run_uninstrumented(language: Language, arguments: &[OsString]) -> DriverError {
+    let mode = (language == Language::Cxx).then_some("--driver-mode=g++");
+    let gcc = Frontend::Gcc.compiler(language).map(|gcc| (gcc, None));
+    match gcc.or_else(|_| installation::clang().map(|clang| (clang, mode))) {
+        Ok((program, mode)) => DriverError::Start {
+            source: super::clang::command(&program).args(mode).args(arguments).exec(),
+            program,
+        },
+        Err(error) => error,
+    }
 }
 
 /// Adds the options that a compilation in a private build needs. Returns whether there are any.
@@ -193,7 +217,7 @@ fn stand_before_linker(line: &CommandLine, plan: &mut Plan, parts: &Parts, clang
     }
     let real = linker::real(line, clang)?;
     if plan.gcc {
-        // gcc looks for `ld` in this directory first. With `-fuse-ld` it looks for another name, and nothing is noted.
+        // gcc looks for the linker in this directory first.
         plan.ours.extend(["-B".into(), parts.linker.with_file_name("").into()]);
         return Some(real);
     }

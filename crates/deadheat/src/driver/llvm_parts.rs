@@ -1,50 +1,41 @@
 //! The pass, the code generator and the lowering worker for the user's version of LLVM.
 //!
-//! The pass and the worker for LLVM 22 are installed. Any other part is linked on first use. The installation holds the Rust
-//! code as objects, and the C++ code as objects for the usual versions. For the rest, that is compiled against their headers.
+//! The installation has a folder with these three shared objects for each version. The compiler loads the pass. The program `host`
+//! runs the other two, with the LLVM library of the user's clang or rustc.
 
 use std::ffi::OsString;
-use std::io;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
 
-use super::clang::{self, Clang, PREBUILT, SUPPORTED};
+use super::clang::{self, Clang, SUPPORTED};
+use super::installation;
 use super::rust::toolchain::Toolchain;
-use super::{cache, installation};
-
-/// See `c_api.cc`.
-const WRAPPED: &str = "-Wl,--wrap=LLVMGetInstructionOpcode,--wrap=LLVMGetTypeKind,--wrap=LLVMGetAtomicRMWBinOp,\
-                       --wrap=LLVMGetModuleInlineAsm";
-
-/// The file in a cache entry that holds the compiler's errors.
-const ERRORS: &str = "errors.txt";
 
 /// Why there is no pass for a version of LLVM.
 #[derive(Debug, thiserror::Error)]
 pub enum Unavailable {
     /// Nobody has ported it.
-    #[error("deadheat has no pass for LLVM {0} (it has one for 19, 21, 22 and 23)")]
+    #[error("deadheat has no pass for LLVM {0} (it has one for 19 to 23)")]
     Unsupported(u32),
-    /// It cannot be built here.
-    #[error("the pass for LLVM {0} needs its clang and headers (on Debian: apt-get install clang-{0} llvm-{0}-dev)")]
-    NoHeaders(u32),
-    /// Building it failed.
-    #[error("the part for LLVM {0} cannot be built: {1}")]
-    Failed(u32, io::Error),
-    /// The compiler refused it, with the messages in this file.
-    #[error("the part for LLVM {0} does not compile (see {file}; remove that folder to try again)", file = .1.display())]
-    Errors(u32, PathBuf),
+    /// The installation was built from source, on a machine without that version's headers.
+    #[error(
+        "this deadheat was built without the pass for LLVM {0} (install one of its packages, or build it again beside llvm-{0}-dev)"
+    )]
+    NotBuilt(u32),
 }
 
 /// The pass that a clang or a rustc with this version of LLVM can load.
 pub fn pass(major: u32) -> Result<PathBuf, Unavailable> {
-    const NAME: &str = "libdeadheat_pass.so";
-    if major == PREBUILT {
-        return Ok(installation::directory().join(NAME));
+    part(major, "libdeadheat_pass.so")
+}
+
+fn part(major: u32, name: &str) -> Result<PathBuf, Unavailable> {
+    let file = installation::directory().join(format!("llvm/{major}/{name}"));
+    match SUPPORTED.contains(&major) {
+        false => Err(Unavailable::Unsupported(major)),
+        // A missing file of the usual version is reported as a broken installation.
+        true if major != clang::USUAL && !file.exists() => Err(Unavailable::NotBuilt(major)),
+        true => Ok(file),
     }
-    let linking = [WRAPPED, "-shared", "-Wl,-Bsymbolic"].map(Into::into);
-    part(major, NAME, &["c_api.cc", "all.cc", "pass.o"], linking.into())
 }
 
 /// A shared library of LLVM.
@@ -52,17 +43,27 @@ pub fn pass(major: u32) -> Result<PathBuf, Unavailable> {
 pub struct Llvm {
     /// Its major version.
     pub major: u32,
-    /// Its file.
+    /// Its file, or a name that the loader looks for in the system's directories.
     pub library: PathBuf,
 }
 
 impl Llvm {
-    /// The library beside a clang.
-    pub fn of_clang(clang: &Clang) -> Llvm {
-        let (major, prefix) = (clang.major, clang.prefix().unwrap_or_default());
+    /// The library in a toolchain's `directory`, or else the system's.
+    pub fn find(major: u32, directory: Option<PathBuf>) -> Llvm {
+        let name = format!("libLLVM.so.{major}.1");
+        let files = directory
+            .and_then(|directory| directory.read_dir().ok())
+            .into_iter()
+            .flatten()
+            .flatten();
+        // rustc adds its own version to the name.
+        let own = files
+            .filter(|file| file.file_name().to_string_lossy().starts_with(&name))
+            .map(|file| file.path())
+            .min();
         Llvm {
             major,
-            library: prefix.join(format!("lib/libLLVM-{major}.so")),
+            library: own.unwrap_or_else(|| name.into()),
         }
     }
 
@@ -73,98 +74,35 @@ impl Llvm {
         clang.is_none_or(|clang| clang.major < llvm.major).then_some(llvm)
     }
 
-    /// The program that compiles bitcode with the pass. It takes clang's options.
-    pub fn code_generator(&self) -> Result<PathBuf, Unavailable> {
-        part(
-            self.major,
-            "deadheat-code-generator",
-            &["code_generator.cc"],
-            self.linking(),
-        )
+    /// The command that compiles bitcode with the pass. It takes clang's options.
+    pub fn code_generator(&self) -> Result<Vec<OsString>, Unavailable> {
+        self.command("code_generator.so")
     }
 
-    fn linking(&self) -> Vec<OsString> {
-        let directory = self.library.with_file_name("").into();
-        vec![
-            self.library.clone().into(),
-            "-Xlinker".into(),
-            "-rpath".into(),
-            "-Xlinker".into(),
-            directory,
-        ]
+    fn command(&self, name: &str) -> Result<Vec<OsString>, Unavailable> {
+        let host = installation::directory().join("llvm/host");
+        Ok([host, self.library.clone(), part(self.major, name)?]
+            .map(Into::into)
+            .into())
     }
 }
 
-/// The worker that reads the bitcode in these files.
-pub fn worker(files: &[PathBuf]) -> PathBuf {
-    const NAME: &str = "deadheat-lowering";
-    let clang = Clang::for_bitcode(files).ok();
-    let llvm = Llvm::of_newer_rustc(files, clang.as_ref()).or(clang.as_ref().map(Llvm::of_clang));
+/// The command of the worker that reads the bitcode in these files, or what the user must install.
+pub fn worker(files: &[PathBuf]) -> Result<Vec<OsString>, String> {
+    let clang = Clang::for_bitcode(files).ok().filter(|clang| pass(clang.major).is_ok());
     // LLVM reads the bitcode of older versions.
-    let needs_own =
-        |llvm: &Llvm| llvm.major > PREBUILT || llvm.major < PREBUILT && Clang::of_version(PREBUILT).is_none();
-    let built = llvm.filter(needs_own).and_then(|llvm| {
-        let linking = [vec![WRAPPED.into()], llvm.linking()].concat();
-        let built = part(llvm.major, NAME, &["c_api.cc", "main.cc", "lowering.o"], linking);
-        built.inspect_err(|why| eprintln!("deadheat: note: {why}")).ok()
-    });
-    built.unwrap_or_else(|| installation::directory().join(NAME))
-}
-
-/// The part with this file name, made of `inputs` with the linker's options `linking`.
-fn part(major: u32, name: &str, inputs: &[&str], linking: Vec<OsString>) -> Result<PathBuf, Unavailable> {
-    if !SUPPORTED.contains(&major) {
-        return Err(Unavailable::Unsupported(major));
-    }
-    let sources = installation::directory().join("llvm");
-    let compiled = |input: &&str| {
-        Some(sources.join(major.to_string()).join(input).with_extension("o")).filter(|object| object.exists())
+    let clang = clang.or_else(Clang::with_pass);
+    let of_clang = clang
+        .as_ref()
+        .map(|clang| Llvm::find(clang.major, clang.prefix().map(|prefix| prefix.join("lib"))));
+    let llvm = Llvm::of_newer_rustc(files, clang.as_ref()).or(of_clang);
+    let missing = || {
+        format!(
+            "reading bitcode needs clang 19 to 23. To install it: {}",
+            super::fallback::install_clang()
+        )
     };
-    let inputs = Vec::from_iter(
-        inputs
-            .iter()
-            .map(|input| compiled(input).unwrap_or_else(|| sources.join(input))),
-    );
-    let needs_headers = inputs
-        .iter()
-        .any(|input| input.extension().is_some_and(|extension| extension == "cc"));
-    let clang = Clang::of_version(major).or_else(|| Clang::find().ok().filter(|_| !needs_headers));
-    let clang = clang.ok_or(Unavailable::NoHeaders(major))?;
-    let headers = clang.prefix().unwrap_or_default().join("include");
-    if needs_headers && !headers.join("llvm/IR/Module.h").is_file() {
-        return Err(Unavailable::NoHeaders(major));
-    }
-    let build = |entry: &Path| {
-        let mut command = Command::new(&clang.path);
-        command.arg("--driver-mode=g++");
-        if needs_headers {
-            eprintln!("deadheat: building {name} for LLVM {major}, once; this takes about half a minute");
-            command.args([
-                "-std=c++17",
-                "-O1",
-                "-w",
-                "-fPIC",
-                "-fno-rtti",
-                "-fno-exceptions",
-                "-fvisibility=hidden",
-            ]);
-            command.arg("-isystem").arg(&headers);
-        }
-        command.args(&inputs).args(&linking).args(["-ldl", "-pthread", "-o"]);
-        let output = command.arg(entry.join(name)).stdin(Stdio::null()).output()?;
-        match output.status.code() {
-            Some(0) => Ok(()),
-            // The failure is cached too, or each file of a build would try again.
-            Some(_) => std::fs::write(entry.join(ERRORS), output.stderr),
-            None => Err(io::Error::other(output.status.to_string())),
-        }
-    };
-    let identity = |file: &PathBuf| file.metadata().map(|m| (m.size(), m.mtime(), m.mtime_nsec())).ok();
-    let identities = Vec::from_iter(inputs.iter().chain([&clang.path]).map(identity));
-    let entry = cache::entry("llvm", (name, major, &linking, identities), build);
-    let entry = entry.map_err(|error| Unavailable::Failed(major, error))?;
-    match entry.join(ERRORS) {
-        errors if errors.exists() => Err(Unavailable::Errors(major, errors)),
-        _ => Ok(entry.join(name)),
-    }
+    llvm.ok_or_else(missing)?
+        .command("lowering.so")
+        .map_err(|why| why.to_string())
 }

@@ -15,6 +15,7 @@ pub mod command_line;
 pub mod compiler;
 mod embedded;
 mod error;
+pub mod fallback;
 pub mod flavour;
 pub mod frontend;
 mod gcc_only;
@@ -43,6 +44,7 @@ mod unseen_code;
 mod unseen_regions;
 
 pub use error::DriverError;
+use invoke::Caller;
 pub use language::Language;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -103,7 +105,7 @@ pub fn tool(arguments: &[OsString]) -> Option<(Tool, &[OsString])> {
     match Path::new(arguments.first()?).file_name()?.to_str()? {
         "deadheat-rustc" => return Some((Tool::Rustc, &arguments[1..])),
         "deadheat-rust-linker" => return Some((Tool::RustLinker, &arguments[1..])),
-        "ld" => return Some((Tool::Linker, &arguments[1..])),
+        "ld" | "ld.bfd" | "ld.gold" | "ld.lld" | "ld.mold" => return Some((Tool::Linker, &arguments[1..])),
         "cargo-deadheat" => {
             // Cargo repeats its subcommand's name.
             let repeated = arguments.get(1).is_some_and(|a| a == "deadheat");
@@ -126,7 +128,7 @@ pub fn uninstrumented_compiler() -> Result<PathBuf, DriverError> {
 
 /// Compiles: replaces this process by clang, or says why not. Compilers fail with status 1.
 pub fn compile(language: Language, arguments: &[OsString]) -> ExitCode {
-    let error = match invoke::run(language, arguments) {
+    let error = match invoke::run(language, arguments, Caller::User) {
         Ok(never) => match never {},
         Err(error) => error,
     };

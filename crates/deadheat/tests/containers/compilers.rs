@@ -11,9 +11,16 @@ fn builds_and_proves(place: &Place, mut compiler: Command, reason: &str) {
     let output = compiler.args(["-O1", "races.c", "-o", "races"]).output().unwrap();
     let told = text(&output);
     assert!(output.status.success(), "{told}");
-    assert!(told.contains(reason) && told.contains("`scan` and"), "{told}");
+    assert!(
+        told.contains(reason) && told.contains("To get the full tool: "),
+        "{told}"
+    );
     let (status, told) = place.run(&["hunt", "--fail-fast", "--", "./races"]);
-    assert!(status == 1 && told.contains("ThreadSanitizer"), "{told}");
+    let warning = told.lines().rev().nth(1).unwrap();
+    assert!(
+        status == 1 && warning.contains("weak memory orders") && warning.contains("To get the full tool, "),
+        "{told}"
+    );
 }
 
 #[test]
@@ -29,7 +36,7 @@ fn code_that_gcc_instruments_is_not_called_uninstrumented() {
 
 #[test]
 fn another_clang_falls_back_to_the_sanitizer_interface_and_says_so() {
-    for (version, reason) in [(17, "no pass for LLVM 17"), (21, "llvm-21-dev")] {
+    for (version, reason) in [(17, "no pass for LLVM 17"), (24, "no pass for LLVM 24")] {
         let place = Place::new(&format!("clang-{version}"));
         let script = format!(
             "#!/bin/sh\n[ \"$1\" = --version ] && exec echo clang version {version}.1.0\nexec clang-22 \"$@\"\n"

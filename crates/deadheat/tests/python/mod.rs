@@ -127,7 +127,7 @@ fn an_unusable_interpreter_or_an_uninstrumented_program_is_refused() {
     place.write("python3.9", &format!("#!/bin/sh\necho '{description}'\n"));
     guide::run(&place, "chmod +x python3.9");
     for (command, reason) in [
-        ("./python3.9", "supports CPython 3.11 to 3.14"),
+        ("./python3.9", "supports CPython 3.11 to 3.15"),
         (DEBIAN, "deadheat build -- pip install"),
     ] {
         let (status, printed) = place.run(&["hunt", "--", command, "-c", "pass"]);
@@ -139,8 +139,8 @@ fn an_unusable_interpreter_or_an_uninstrumented_program_is_refused() {
 #[test]
 fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
     let starts = |name: &&str| Command::new(name).arg("--version").output().is_ok();
-    let Some(python) = ["python3.14t", "python3.13t"].into_iter().find(starts) else {
-        return skip("neither python3.14t nor python3.13t is on PATH");
+    let Some(python) = ["python3.15t", "python3.14t", "python3.13t"].into_iter().find(starts) else {
+        return skip("no free-threaded Python, such as python3.15t, is on PATH");
     };
     let place = Place::new("python-free-threaded");
     build(&place, python, "shelf", include_str!("inputs/shelf.c"));

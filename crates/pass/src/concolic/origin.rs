@@ -18,7 +18,7 @@ pub enum Origin {
     Program,
 }
 
-const LIBRARY_PATHS: [&str; 4] = ["/include/c++/", "/rustc/", "/rust/deps/", "/rustlib/src/rust/"];
+const LIBRARY_PATHS: [&str; 3] = ["/include/c++/", "/rustc/", "/rustlib/src/rust/"];
 const LIBRARY_PREFIXES: [&str; 10] = [
     "_ZNSt",
     "_ZNKSt",
@@ -47,7 +47,11 @@ fn of_file(directory: &str, file: &str) -> Origin {
         true => file.to_owned(),
         false => format!("{directory}/{file}"),
     };
-    if LIBRARY_PATHS.iter().any(|part| path.contains(part)) {
+    if LIBRARY_PATHS
+        .iter()
+        .chain(&deadheat_model::RUST_DEPENDENCIES)
+        .any(|part| path.contains(part))
+    {
         Origin::Library
     } else if deadheat_wire::flow::is_dependency(&path) {
         Origin::Dependency

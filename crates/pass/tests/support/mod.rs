@@ -30,7 +30,7 @@ pub struct Built {
 pub fn plugin() -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let dist = std::env::var_os("DEADHEAT_DIST").map_or_else(|| root.join("dist"), PathBuf::from);
-    let plugin = dist.join("lib/deadheat/libdeadheat_pass.so");
+    let plugin = dist.join("lib/deadheat/llvm/22/libdeadheat_pass.so");
     assert!(plugin.exists(), "run `cargo xtask build` first");
     plugin
 }

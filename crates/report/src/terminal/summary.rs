@@ -47,14 +47,28 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
         .concurrency
         .iter()
         .try_for_each(|coverage| concurrency(out, coverage, options))?;
-    for note in crate::notice::for_terminal(&report.notices, options.verbose) {
+    let (weaker, notices): (Vec<_>, Vec<_>) = report.notices.iter().cloned().partition(crate::Notice::is_weaker_mode);
+    for note in crate::notice::for_terminal(&notices, options.verbose) {
         writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
     }
-    let Some((details, line)) = last_line else {
-        return Ok(());
-    };
-    details.iter().try_for_each(|detail| writeln!(out, "{detail}"))?;
-    writeln!(out, "{}", paint(BOLD, line))
+    let (details, line) = last_line.unzip();
+    details
+        .iter()
+        .flatten()
+        .try_for_each(|detail| writeln!(out, "{detail}"))?;
+    if let Some(notice) = weaker.first() {
+        let remedy = options
+            .pass_remedy
+            .as_ref()
+            .map(|remedy| format!(" To get the full tool, {remedy}."));
+        writeln!(
+            out,
+            "{} {notice}.{}",
+            paint(BOLD, "warning:"),
+            remedy.unwrap_or_default()
+        )?;
+    }
+    line.map_or(Ok(()), |line| writeln!(out, "{}", paint(BOLD, line)))
 }
 
 /// The lines before the last, and the verdict. Commands that do not hunt have none.

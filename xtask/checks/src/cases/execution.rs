@@ -5,9 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::annotation::Expect;
 use super::comparison::{Difference, compare, compare_beside_opaque_code};
 use super::container::Container;
-use super::annotation::Expect;
 use super::reported;
 use super::selection::Job;
 use super::stage::Stage;
@@ -134,11 +134,14 @@ fn build(job: &Job<'_>, tool: &Path, scratch: &Path) -> Result<PathBuf, String> 
     built(&mut compiler).map(|()| program)
 }
 
-/// Builds the pass for a clang if it is not built. Without it the tool would use the ThreadSanitizer interface, and most
+/// Checks that there is a pass for a clang. Without it the tool would use the ThreadSanitizer interface, and most
 /// cases would still pass.
 fn require_pass(tool: &Path, clang: &str) -> Result<(), String> {
     let mut compiler = Command::new(tool);
-    let output = compiler.args(["cc", "-###", "-xc", "/dev/null"]).env(CLANG, clang).output();
+    let output = compiler
+        .args(["cc", "-###", "-xc", "/dev/null"])
+        .env(CLANG, clang)
+        .output();
     let output = output.map_err(|error| format!("{}: {error}", tool.display()))?;
     match String::from_utf8_lossy(&output.stderr) {
         printed if printed.contains("-fpass-plugin=") => Ok(()),

@@ -12,7 +12,7 @@ from .guide import CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, Line
 
 EXIT_GROUP = 231
 RUNTIME_NAME = re.compile(r"\bdeadheat_(rt|detect|schedule|model|wire)\b|^dh_")
-RUST_LIBRARY = re.compile(r"/rustc/|/rust/deps/|/rustlib/|library/(core|alloc|std|test)/src/")
+RUST_LIBRARY = re.compile(r"/rustc/|/rust/deps/|/cargo/registry/[0-9a-f]{16}/|/rustlib/|library/(core|alloc|std|test)/src/")
 
 
 class Owner(enum.IntEnum):

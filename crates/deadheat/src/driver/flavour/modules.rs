@@ -66,11 +66,17 @@ pub(super) enum Module<'a> {
     CxxLibrary(CxxLibrary),
 }
 
+/// A command that takes clang's options, and the pass for its version of LLVM.
+#[derive(Clone)]
+pub(super) struct Backend {
+    pub command: Vec<OsString>,
+    pub pass: PathBuf,
+}
+
 pub(super) struct Compiler<'a> {
-    /// The clang that compiles C++, and its pass.
-    for_source: [&'a Path; 2],
-    /// The program that compiles bitcode, and its pass.
-    for_bitcode: [&'a Path; 2],
+    /// The clang that compiles C++.
+    for_source: &'a Backend,
+    for_bitcode: &'a Backend,
     touches: bool,
     /// Whether to skip optimisation, which is most of the time. An object serves either way, so the cache ignores this.
     pub is_quick: bool,
@@ -85,8 +91,8 @@ fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> FlavourError {
 
 impl<'a> Compiler<'a> {
     pub(super) fn new(
-        for_source: [&'a Path; 2],
-        for_bitcode: [&'a Path; 2],
+        for_source: &'a Backend,
+        for_bitcode: &'a Backend,
         touches: bool,
         work: &'a Path,
     ) -> Compiler<'a> {
@@ -96,8 +102,11 @@ impl<'a> Compiler<'a> {
             tempfile::tempfile_in(&directory)?;
             let mut hash = Fnv::default();
             hash.bytes(&[touches.into()]).text(&FLAGS.concat());
-            for file in for_source.into_iter().chain(for_bitcode) {
-                super::stamp(file, &mut hash)?;
+            for backend in [for_source, for_bitcode] {
+                super::stamp(&backend.pass, &mut hash)?;
+                for file in backend.command.iter().map(Path::new).filter(|word| word.is_file()) {
+                    super::stamp(file, &mut hash)?;
+                }
             }
             std::io::Result::Ok((directory, hash.number()))
         };
@@ -164,7 +173,7 @@ impl<'a> Compiler<'a> {
             Module::Shipped(bitcode) => hash.bytes(bitcode),
             Module::CxxLibrary(library) => hash
                 .text(cxx_library::SOURCE)
-                .text(&library.version(self.for_source[0])),
+                .text(&library.version(self.for_source.command[0].as_ref())),
         };
         Some(directory.join(format!("{}.o", hash.hex())))
     }
@@ -177,11 +186,12 @@ impl<'a> Compiler<'a> {
         if object.exists() {
             return Ok(());
         }
-        let [program, pass] = match module {
+        let Backend { command: words, pass } = match module {
             Module::CxxLibrary(_) => self.for_source,
             Module::Bitcode(_) | Module::Shipped(_) => self.for_bitcode,
         };
-        let mut command = Command::new(program);
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]);
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(pass);
         command

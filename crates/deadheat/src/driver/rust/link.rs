@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::WITH_SITES;
 use super::standard_library::Library;
-use super::toolchain::{Plugin, Toolchain};
+use super::toolchain::{Plugin, Toolchain, is_toolchain_library};
 use crate::driver::llvm_parts::Llvm;
 use crate::driver::installation;
 use crate::driver::error::DriverError;
@@ -22,7 +22,7 @@ pub const LLVM_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM";
 /// The variable in which it gets the path of that LLVM's library.
 pub const LIBRARY_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM_LIBRARY";
 
-/// Becomes clang. Returns only if that fails.
+/// Becomes the C compiler. Returns only if that fails.
 pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
     let mut words = response_file::expand(arguments);
     let before = words.len();
@@ -34,12 +34,12 @@ pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
             None => Toolchain::of(&super::rustc()?)?.plugin(),
         };
         let plugin = plugin.map_err(|why| DriverError::NoClang(why.to_string()))?;
-        words = with_sites(words, &plugin)?;
-        if !words.iter().any(|word| word.as_bytes().starts_with(b"-fuse-ld")) && has_lld() {
-            words.push("-fuse-ld=lld".into());
+        if !words.iter().any(|word| word.as_bytes().starts_with(b"-fuse-ld")) {
+            words.extend(lld_options(&words));
         }
+        words = with_sites(words, &plugin)?;
     }
-    invoke::run(Language::C, &words)
+    invoke::run(Language::C, &words, invoke::Caller::Rustc)
 }
 
 /// The command line with the standard library's objects that have sites in the place of its archives.
@@ -55,13 +55,19 @@ fn with_sites(words: Vec<OsString>, plugin: &Plugin) -> Result<Vec<OsString>, Dr
     Ok(all)
 }
 
-/// Whether clang finds lld; the system's linker takes several times as long for Rust programs.
-fn has_lld() -> bool {
-    let beside = installation::clang()
-        .ok()
-        .and_then(|clang| clang.canonicalize().ok())
-        .is_some_and(|clang| clang.with_file_name("ld.lld").exists());
-    beside || installation::which(OsStr::new("ld.lld")).is_some()
+/// The options that choose the Rust toolchain's lld, or else the system's. GNU ld takes several times as long for Rust programs.
+fn lld_options(words: &[OsString]) -> Vec<OsString> {
+    let library = words.iter().map(Path::new).find(|word| is_toolchain_library(word));
+    let shipped = library.and_then(|library| Some(library.ancestors().nth(2)?.join("bin/gcc-ld")));
+    let shipped = shipped.filter(|directory| directory.join("ld.lld").exists());
+    let beside_clang = || installation::clang().ok()?.canonicalize().ok().map(|clang| clang.with_file_name("ld.lld"));
+    match shipped {
+        Some(directory) => vec![OsString::from_iter([OsStr::new("-B"), directory.as_os_str()]), "-fuse-ld=lld".into()],
+        None if beside_clang().is_some_and(|lld| lld.exists()) || installation::which("ld.lld".as_ref()).is_some() => {
+            vec!["-fuse-ld=lld".into()]
+        }
+        None => Vec::new(),
+    }
 }
 
 #[cfg(test)]

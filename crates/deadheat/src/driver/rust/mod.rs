@@ -97,9 +97,7 @@ fn prepare(toolchain: &Toolchain) -> Result<(), DriverError> {
     match toolchain.plugin() {
         Ok(plugin) => standard_library::prepare(toolchain, &plugin)?,
         Err(why) => eprintln!(
-            "deadheat: note: {why}, so rustc {} instruments the code for ThreadSanitizer's interface. `scan` and \
-             `explore` do not work then, and races inside the standard library are missed",
-            toolchain.release
+            "deadheat: note: {}", toolchain.fallback(&why)
         ),
     }
     Ok(())

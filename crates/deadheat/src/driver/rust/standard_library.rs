@@ -174,14 +174,15 @@ fn members(data: &[u8]) -> Option<Vec<Member<'_>>> {
 fn compile(bitcode: &[u8], output: &Path, library: &Path, plugin: &Plugin) -> Result<(), DriverError> {
     let generator = &plugin.llvm.code_generator().map_err(|why| DriverError::Refused(why.to_string()))?;
     let failed = |source| DriverError::Start {
-        program: generator.clone(),
+        program: generator[0].clone().into(),
         source,
     };
     let mut input = tempfile::Builder::new().suffix(".bc").tempfile().map_err(failed)?;
     input.write_all(bitcode).map_err(failed)?;
     let mut option = std::ffi::OsString::from("-fpass-plugin=");
     option.push(&plugin.pass);
-    let mut command = Command::new(generator);
+    let mut command = Command::new(&generator[0]);
+    command.args(&generator[1..]);
     command.args(["-O1", "-mllvm", "-enable-shrink-wrap=false"]);
     command.arg(option).arg(input.path()).arg("-o").arg(output);
     let made = command.stdin(Stdio::null()).output().map_err(failed)?;

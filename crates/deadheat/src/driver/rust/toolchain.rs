@@ -3,9 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use deadheat_campaign::report::notice::SANITIZER_LOSSES;
+
 use super::command_line::TARGET;
+use crate::driver::fallback::INSTALL_RUST;
 use crate::driver::error::DriverError;
-use crate::driver::clang::{Clang, SUPPORTED};
+use crate::driver::clang::SUPPORTED;
 use crate::driver::frontend::Frontend;
 use crate::driver::llvm_parts::{self, Llvm, Unavailable};
 
@@ -95,16 +98,22 @@ impl Toolchain {
         Plugin::of(self.llvm_library()?)
     }
 
-    /// The LLVM that it ships. A distribution's rustc has none, and uses that of the distribution's clang.
+    /// What the user loses because there is no pass for this toolchain, and how to get it back.
+    pub fn fallback(&self, why: &Unavailable) -> String {
+        format!(
+            "{why}, so rustc {} instruments the code for ThreadSanitizer's interface, and the standard library is not checked. \
+             {SANITIZER_LOSSES}. To get the full tool: {INSTALL_RUST}",
+            self.release
+        )
+    }
+
+    /// The LLVM that it ships. A distribution's rustc has none, and uses the system's.
     pub fn llvm_library(&self) -> Result<Llvm, Unavailable> {
         let mut numbers = self.llvm.split('.').map(|number| number.parse().unwrap_or(0));
         match (numbers.next().unwrap_or(0), numbers.next()) {
             // Releases of LLVM have the minor version 1. Others have another binary interface.
             (major, Some(1)) if SUPPORTED.contains(&major) => {
-                let files = std::fs::read_dir(self.libraries.ancestors().nth(3).unwrap_or(&self.libraries));
-                let is_llvm = |file: &std::fs::DirEntry| file.file_name().to_string_lossy().starts_with(&format!("libLLVM.so.{major}."));
-                let own = files.into_iter().flatten().flatten().find(is_llvm).map(|file| Llvm { major, library: file.path() });
-                own.or_else(|| Some(Llvm::of_clang(&Clang::of_version(major)?))).ok_or(Unavailable::NoHeaders(major))
+                Ok(Llvm::find(major, self.libraries.ancestors().nth(3).map(Path::to_owned)))
             }
             (major, _) => Err(Unavailable::Unsupported(major)),
         }
@@ -158,7 +167,7 @@ mod tests {
         };
         assert_eq!(sites("1.95.0", "22.1.2"), Some(Sites::Plugin));
         assert_eq!(sites("1.99.0", "22.10.0"), Some(Sites::Sanitizer { checks_abi: true }));
-        assert_eq!(sites("1.87.0", "20.1.1"), Some(Sites::Sanitizer { checks_abi: false }));
+        assert_eq!(sites("1.81.0", "18.1.7"), Some(Sites::Sanitizer { checks_abi: false }));
         assert_eq!(sites("1.63.0", "14.0.6"), None);
     }
 }
