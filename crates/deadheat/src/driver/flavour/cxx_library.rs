@@ -2,7 +2,7 @@
 
 use object::{Object, ObjectSymbol};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 /// Instantiates the templates, and defines the few functions that are no templates.
 pub(super) const SOURCE: &str = include_str!("cxx_library.cc");
