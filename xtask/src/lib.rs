@@ -6,7 +6,7 @@ pub mod dependencies;
 pub mod install;
 pub mod layout;
 mod llvm_headers;
-mod llvm_parts;
+pub mod llvm_parts;
 pub mod process;
 
 use std::process::ExitCode;
