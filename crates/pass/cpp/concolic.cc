@@ -99,7 +99,7 @@ extern "C" int dh_address_parts(LLVMValueRef gep, LLVMValueRef *variables, int64
   auto *I = dyn_cast<Instruction>(unwrap(gep));
   if (!G || !I)
     return -1;
-#if LLVM_VERSION_MAJOR >= 21
+#if LLVM_VERSION_MAJOR >= 20
   SmallMapVector<Value *, APInt, 4> Variables;
 #else
   MapVector<Value *, APInt> Variables;
