@@ -6,12 +6,14 @@
 //! folder, most of them as in a container. `--sample` runs those without the container, and `--restricted` any choice in it.
 //! A part of the cross-section runs with `DEADHEAT_IN_PLACE=check`. `--varied` runs the cross-section in that way, and all other
 //! cases in the default way. `--full` runs every level with seeds 0 to 8.
+//! With `DEADHEAT_IN_PLACE=count`, the output says how many runs were made in place.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;
 mod comparison;
 mod container;
 mod execution;
+mod in_place;
 mod reported;
 mod selection;
 mod stage;
@@ -43,10 +45,12 @@ pub fn run(arguments: &[String]) -> Outcome {
         cases.iter_mut().for_each(|case| case.stages = vec![stage]);
     }
     let tasks = tasks(&cases, &options, &tool)?;
-    queue::run(options.parallel, |queue: &Queue<'_>| {
+    let outcome = queue::run(options.parallel, |queue: &Queue<'_>| {
         queue.add(tasks);
         Ok(())
-    })
+    });
+    in_place::print_totals();
+    outcome
 }
 
 /// All cases of the repository.
@@ -55,7 +59,11 @@ pub fn all() -> Result<Vec<Case>, Box<dyn std::error::Error>> {
 }
 
 /// A task for each job that the options choose. It installs the packages that they need.
-pub fn tasks<'a>(cases: &'a [Case], options: &Options, tool: &'a Path) -> Result<Vec<Task<'a>>, Box<dyn std::error::Error>> {
+pub fn tasks<'a>(
+    cases: &'a [Case],
+    options: &Options,
+    tool: &'a Path,
+) -> Result<Vec<Task<'a>>, Box<dyn std::error::Error>> {
     let jobs = selection::jobs(cases, options);
     if jobs.is_empty() {
         return Err("no case is chosen".into());
@@ -71,8 +79,16 @@ pub fn tasks<'a>(cases: &'a [Case], options: &Options, tool: &'a Path) -> Result
         let place = if job.restricted { " in a container" } else { "" };
         Task::new(format!("case {} -{}{place}", job.case.name, job.variant()), move || {
             let verdicts = execution::run(&job, tool, container.as_deref());
-            let bad: String = verdicts.iter().filter(|v| !v.holds()).map(ToString::to_string).collect();
-            if bad.is_empty() { Status::Passed } else { Status::Failed(bad) }
+            let bad: String = verdicts
+                .iter()
+                .filter(|v| !v.holds())
+                .map(ToString::to_string)
+                .collect();
+            if bad.is_empty() {
+                Status::Passed
+            } else {
+                Status::Failed(bad)
+            }
         })
     };
     Ok(jobs.into_iter().map(task).collect())
@@ -124,10 +140,19 @@ mod tests {
         assert!(cases.len() >= 90);
         let varied = Options::parse(&["--varied".into()]).unwrap();
         let jobs = selection::jobs(&cases, &varied);
-        assert!(cases.iter().all(|case| jobs.iter().any(|job| job.case.name == case.name)));
+        assert!(
+            cases
+                .iter()
+                .all(|case| jobs.iter().any(|job| job.case.name == case.name))
+        );
         assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);
         for is_restricted in [false, true] {
-            assert!(jobs.iter().filter(|job| job.checks_in_place && job.restricted == is_restricted).count() >= 5);
+            assert!(
+                jobs.iter()
+                    .filter(|job| job.checks_in_place && job.restricted == is_restricted)
+                    .count()
+                    >= 5
+            );
         }
     }
 }

@@ -232,7 +232,11 @@ fn hunt(
         .stderr(fs::File::create(&log).map_err(told)?)
         .status()
         .map_err(|error| format!("{}: {error}", tool.display()))?;
-    let failed = |why: String| format!("{why}\n{}", tail(&fs::read_to_string(&log).unwrap_or_default()));
+    let printed = fs::read_to_string(&log).unwrap_or_default();
+    if !job.checks_in_place {
+        super::in_place::add(&job.case.name, &printed);
+    }
+    let failed = |why: String| format!("{why}\n{}", tail(&printed));
     if !matches!(status.code(), Some(0 | 1)) {
         return Err(failed(format!("{stage} ended with {status}")));
     }

@@ -1,0 +1,46 @@
+//! Adds up how the runs of all cases were made, to compare two systems. It needs `DEADHEAT_IN_PLACE=count`.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// The runs that were made in place, and in other processes.
+static TOTALS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
+
+/// The two counts in the standard error of a hunt.
+fn counts(log: &str) -> [u64; 2] {
+    ["in place", "in another process"].map(|way| {
+        let prefix = format!("deadheat: runs {way}: ");
+        log.lines()
+            .filter_map(|line| line.strip_prefix(&prefix)?.parse::<u64>().ok())
+            .sum()
+    })
+}
+
+/// Prints the counts of one hunt, if its log has any, and adds them to the totals.
+pub(super) fn add(case: &str, log: &str) {
+    let [in_place, others] = counts(log);
+    if in_place + others > 0 {
+        println!("runs of {case}: {in_place} in place, {others} in other processes");
+        TOTALS[0].fetch_add(in_place, Relaxed);
+        TOTALS[1].fetch_add(others, Relaxed);
+    }
+}
+
+/// Prints the totals, if there are any.
+pub(super) fn print_totals() {
+    let [in_place, others] = TOTALS.each_ref().map(|total| total.load(Relaxed));
+    if in_place + others > 0 {
+        println!("all runs: {in_place} in place, {others} in other processes");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_counts_of_all_stages_are_added() {
+        let log = "deadheat: runs in place: 7\ndeadheat: runs abandoned: 1\n\
+                   deadheat: runs in another process: 3\ndeadheat: runs in place: 2\n";
+        assert_eq!(counts(log), [9, 3]);
+    }
+}
