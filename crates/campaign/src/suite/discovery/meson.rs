@@ -26,8 +26,8 @@ const DEFAULT_VARIABLES: [(&str, &str); 2] = [("MALLOC_PERTURB_", "165"), ("MESO
 /// Meson runs this with `exec` inside a function, where a comprehension cannot see the script's variables.
 const READ_PRIVATE_DATA: &str = "
 import json, os, pickle
-from mesonbuild import mtest
-build = pickle.load(open('meson-private/build.dat', 'rb'))
+from mesonbuild import build as builds, mtest
+build = builds.load('.')
 default = build.test_setup_default_name or ''
 try:
     any_order = mtest.TAPParser.Error not in map(type, mtest.TAPParser().parse(iter(['ok 2', 'ok 1'])))
