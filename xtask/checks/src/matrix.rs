@@ -16,7 +16,7 @@ const RELEASES: [(&str, &str); 4] = [
     ("bookworm", "make"),
     // Its libc++.so is version 19, whichever headers are installed.
     ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev,libcli11-dev"),
-    ("sid", "clang-22,lld-22,libomp-22-dev,clang-21,clang-23"),
+    ("sid", "clang-22,lld-22,libomp-22-dev,libc++-dev,libc++abi-dev,libcli11-dev,clang-21,clang-23"),
 ];
 
 /// What is changed.

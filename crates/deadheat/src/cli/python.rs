@@ -38,8 +38,8 @@ pub enum PythonError {
     #[error("{0} is {1}; deadheat supports CPython 3.11 to 3.15. Make a virtual environment with one of those")]
     Version(PathBuf, String),
     #[error(
-        "{0} has no shared library {1}, which deadheat needs to run it. Install that (on Debian: apt-get install libpython3-dev), \
-         or use an interpreter that was configured with --enable-shared, such as conda-forge's"
+        "{0} has no shared library {1}, which deadheat needs to run it. Install that (on Debian: apt-get install libpython3-dev; \
+         with conda: conda install libpython), or use an interpreter that was configured with --enable-shared"
     )]
     NoLibrary(PathBuf, String),
     #[error("the headers of {0} are not in {1}. Install them (on Debian: apt-get install python3-dev)")]
