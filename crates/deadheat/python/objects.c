@@ -5,11 +5,12 @@
 #include "launcher.h"
 
 #if PYTHON_3(13)
-static size_t size_of(PyObject *object) {
+// A new object is traced before its number of items is set, so its items count only when it dies.
+static size_t size_of(PyObject *object, bool is_new) {
     PyTypeObject *type = Py_TYPE(object);
     if (PyUnicode_CheckExact(object))
         return sizeof(PyASCIIObject);
-    bool has_items = PyTuple_Check(object) || PyBytes_Check(object);
+    bool has_items = !is_new && (PyTuple_Check(object) || PyBytes_Check(object));
     return type->tp_basicsize + (has_items ? Py_SIZE(object) * type->tp_itemsize : 0);
 }
 
@@ -33,6 +34,9 @@ static bool is_of_extension(PyTypeObject *type) {
 
 // Of the objects that are older than the first thread, only those whose fields an extension accesses are known by their types.
 static int trace_object(PyObject *object, PyRefTracerEvent event, void *unused) {
+    // Python 3.15 also says without an object that another tracer has replaced this one.
+    if (!object)
+        return 0;
     PyTypeObject *type = Py_TYPE(object);
     bool is_threaded = dh_python_is_threaded();
     if (!is_threaded && type != &PyList_Type && !is_of_extension(type))
@@ -40,10 +44,10 @@ static int trace_object(PyObject *object, PyRefTracerEvent event, void *unused) 
     if (event == PyRefTracer_CREATE) {
         if (dying_at(object)->object == object)
             dying_at(object)->object = NULL;
-        dh_python_created(object, size_of(object), type->tp_name, type->tp_basicsize);
+        dh_python_created(object, size_of(object, true), type->tp_name, type->tp_basicsize);
     } else if (event == PyRefTracer_DESTROY && is_threaded) {
         dh_python_dies(object);
-        *dying_at(object) = (struct dead){object, size_of(object)};
+        *dying_at(object) = (struct dead){object, size_of(object, false)};
     } else if (event == PyRefTracer_DESTROY) {
         dh_python_created(object, 0, "", 0);
     }
