@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{Outcome, cases, layout, process, symbols};
+use crate::{Outcome, cases, layout, package, process, symbols};
 
 /// Each release, and what it needs beside `g++`.
 const RELEASES: [(&str, &str); 4] = [
@@ -16,8 +16,14 @@ const RELEASES: [(&str, &str); 4] = [
     ("bookworm", "make"),
     // Its libc++.so is version 19, whichever headers are installed.
     ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev,libcli11-dev"),
-    ("sid", "clang-22,lld-22,libomp-22-dev,libc++-dev,libc++abi-dev,libcli11-dev,clang-21,clang-23"),
+    (
+        "sid",
+        "clang-22,lld-22,libomp-22-dev,libc++-dev,libc++abi-dev,libcli11-dev,clang-21,clang-23",
+    ),
 ];
+
+/// The name of the root in which the GitHub Action runs.
+const RUNNER: &str = "runner";
 
 /// What is changed.
 #[derive(Clone, Copy)]
@@ -26,10 +32,12 @@ enum Factor {
     Sysroot(&'static str),
     /// Everything runs in this release, with this clang.
     Root(&'static str, &'static str),
-    /// The Rust cases run in Debian 12 without any clang or LLVM.
+    /// The tarball from `make package` is the tool for the Rust cases, in Debian 12 without any clang or LLVM.
     RustOnly,
     /// The conda package from `make package` is the tool, in Debian 12 without another clang.
     Conda,
+    /// The GitHub Action installs the Debian package in a root without clang 22, and tests without namespaces.
+    Action,
     /// This machine's clang of this name compiles.
     Clang(&'static str),
     /// C++ programs use libc++, in Debian 13.
@@ -38,7 +46,7 @@ enum Factor {
     Allocator(&'static str),
 }
 
-const ROWS: [(&str, Factor); 12] = [
+const ROWS: [(&str, Factor); 13] = [
     ("debian-11", Factor::Sysroot("bullseye")),
     ("debian-13", Factor::Root("trixie", "clang-22")),
     ("debian-sid", Factor::Root("sid", "clang-22")),
@@ -47,6 +55,7 @@ const ROWS: [(&str, Factor); 12] = [
     ("clang-23", Factor::Root("sid", "clang-23")),
     ("rust-only", Factor::RustOnly),
     ("conda", Factor::Conda),
+    ("action", Factor::Action),
     ("libc++", Factor::Libcxx),
     ("jemalloc", Factor::Allocator("libjemalloc.so.2")),
     ("mimalloc", Factor::Allocator("libmimalloc.so.2")),
@@ -83,8 +92,19 @@ pub fn run(arguments: &[String]) -> Outcome {
             let names = process::run(changed(factor, &std::env::current_exe()?)?.arg("names"));
             failed.extend((names.is_err() && !failed.contains(&name)).then_some(name));
         }
-        if matches!(factor, Factor::Conda) {
-            install_conda_package()?;
+        match factor {
+            Factor::Conda => install_conda_package()?,
+            Factor::RustOnly => unpack_tarball()?,
+            Factor::Action => {
+                failed.extend(
+                    run_action()
+                        .inspect_err(|error| eprintln!("{error}"))
+                        .is_err()
+                        .then_some(name),
+                );
+                continue;
+            }
+            _ => {}
         }
         check_in_effect(factor).map_err(|error| format!("{name}: {error}"))?;
         for choice in &choices {
@@ -161,11 +181,18 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
             command = changed(Factor::Root("trixie", "clang-22"), program)?;
             command.env("DEADHEAT_CLANG", libcxx_compiler()?)
         }
-        Factor::RustOnly => return changed(Factor::Root("bookworm", ""), program),
+        Factor::RustOnly => {
+            command = changed(Factor::Root("bookworm", ""), program)?;
+            command.env(
+                "DEADHEAT_DIST",
+                layout::target().join("package").join(package::tarball_name()),
+            )
+        }
         Factor::Conda => {
-            command = changed(Factor::RustOnly, program)?;
+            command = changed(Factor::Root("bookworm", ""), program)?;
             command.env("DEADHEAT_DIST", conda_environment())
         }
+        Factor::Action => return changed(Factor::Root(RUNNER, ""), program),
         Factor::Allocator(library) => command.env(cases::PRELOAD, library),
         Factor::Root(release, clang) => {
             let toolchain = process::output(Command::new("rustc").args(["--print", "sysroot"]))?;
@@ -182,12 +209,39 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
     Ok(command)
 }
 
+fn unpack_tarball() -> Outcome {
+    let mut tar = Command::new("tar");
+    tar.arg("-xf").arg(format!("{}.tar.gz", package::tarball_name()));
+    Ok(process::run(tar.current_dir(layout::target().join("package")))?)
+}
+
+/// The Action installs packages, so it gets a fresh copy of the root.
+fn run_action() -> Outcome {
+    let clean = root("bookworm")?;
+    let runner = clean.with_file_name(RUNNER);
+    if runner.exists() {
+        fs::remove_dir_all(&runner)?;
+    }
+    process::run(Command::new("cp").arg("-a").arg(clean).arg(runner))?;
+    let mut script = changed(
+        Factor::Action,
+        &layout::root().join("xtask/checks/src/matrix/action.sh"),
+    )?;
+    script
+        .arg(layout::root())
+        .arg(layout::target().join("package").join(package::debian_name()));
+    Ok(process::run(&mut script)?)
+}
+
 fn conda_environment() -> PathBuf {
     layout::target().join("conda-environment")
 }
 
 /// Installs the conda package from its file, as a user would.
 fn install_conda_package() -> Outcome {
+    if conda_environment().exists() {
+        fs::remove_dir_all(conda_environment())?;
+    }
     let mut micromamba = Command::new("micromamba");
     micromamba
         .args(["create", "--quiet", "--yes", "--prefix"])

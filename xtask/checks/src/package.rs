@@ -27,6 +27,16 @@ pub const DOCUMENTS: [&str; 8] = [
     "skills",
 ];
 
+/// The name of the tarball's top directory, and of its file without the ending.
+pub fn tarball_name() -> String {
+    format!("deadheat-{VERSION}-x86_64-linux")
+}
+
+/// The file name of the Debian package.
+pub fn debian_name() -> String {
+    format!("deadheat_{VERSION}_amd64.deb")
+}
+
 /// Writes the packages.
 pub fn run(arguments: &[String]) -> Outcome {
     if !arguments.is_empty() {
@@ -36,7 +46,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     if output.exists() {
         fs::remove_dir_all(&output)?;
     }
-    let name = format!("deadheat-{VERSION}-x86_64-linux");
+    let name = tarball_name();
     let (tree, root) = (output.join(&name), output.join("root"));
     stage(&tree)?;
     let tarball = output.join(format!("{name}.tar.gz"));
@@ -52,7 +62,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     process::run(Command::new("gzip").arg("-9nr").arg(share.join("man")))?;
     fs::rename(share.join("zsh/site-functions"), share.join("zsh/vendor-completions"))?;
     fs::write(root.join("DEBIAN/control"), control())?;
-    let package = output.join(format!("deadheat_{VERSION}_amd64.deb"));
+    let package = output.join(debian_name());
     let mut dpkg = Command::new("dpkg-deb");
     process::run(dpkg.args(["--root-owner-group", "--build"]).arg(&root).arg(&package))?;
     fs::remove_dir_all(&root)?;
@@ -132,6 +142,8 @@ fn conda_package(tree: &Path, output: &Path) -> Outcome {
         .arg("--output-dir")
         .arg(&channel);
     process::run(builder.env("DEADHEAT_VERSION", VERSION).env("DEADHEAT_TREE", tree))?;
+    // The builder lets only its user read the package.
+    process::run(Command::new("chmod").args(["-R", "a+rX"]).arg(&channel))?;
     eprintln!("wrote the conda channel {}", channel.display());
     Ok(())
 }
