@@ -77,6 +77,8 @@ pub struct Settings {
     pub has_price: bool,
     /// The configuration file skips the finding's test.
     pub is_skipped: bool,
+    /// The project's test command has run, and has not started the finding's test.
+    pub is_no_longer_started: bool,
 }
 
 /// Looks for a stored finding in `file`, or in the file at its recorded path. `options` must name the store, and have no baseline.
@@ -103,6 +105,12 @@ pub fn verify(
     };
     if file.is_none() && !target.file().exists() {
         return not_run(Obstacle::NoProgram(target.file().into()));
+    }
+    if settings.is_no_longer_started {
+        let name = target.test.as_ref().map(|test| test.name.clone());
+        return not_run(Obstacle::NotListed(
+            name.unwrap_or_else(|| target.file().display().to_string()),
+        ));
     }
     let program = new_program(target, file)?;
     let suppressions = options.with_suppressions_of(&program)?.0.suppressions;

@@ -127,8 +127,8 @@ impl Frame {
 
     /// Whether it is in a header of the system or in Rust's library: not the user's code.
     pub fn of_system(&self) -> bool {
-        // A toolchain outside /usr, such as conda's, has these directories below its own.
-        let is_standard = ["/rustlib/src/rust/library/", "/include/c++/"]
+        // A toolchain outside /usr, such as conda's, has these directories below its own, or in its debug information.
+        let is_standard = ["/rustlib/src/rust/library/", "/include/c++/", "/libstdc++-v3/"]
             .iter()
             .any(|part| self.file.contains(part));
         Known::System.starts(&self.file) || is_standard || self.is_pythons()

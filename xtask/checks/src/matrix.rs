@@ -18,7 +18,7 @@ const RELEASES: [(&str, &str); 4] = [
     ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev,libcli11-dev"),
     (
         "sid",
-        "clang-22,lld-22,libomp-22-dev,libc++-dev,libc++abi-dev,libcli11-dev,clang-21,clang-23",
+        "clang-22,lld-22,libclang-rt-22-dev,libomp-22-dev,libc++-dev,libc++abi-dev,libcli11-dev,clang-21,clang-23",
     ),
 ];
 

@@ -3,13 +3,14 @@
 mod self_test;
 
 use crate::driver::compiler::Compiler;
-use crate::driver::frontend::Frontend;
+use crate::driver::frontend::{Frontend, VARIABLE};
 use crate::driver::{Language, installation};
 use crate::driver::rust::command_line::TARGET;
 use crate::driver::rust::toolchain::Toolchain;
 use deadheat_campaign::confirm::isolation::Isolation;
 use deadheat_campaign::confirm::{Program, Stage, StageOptions};
 use deadheat_campaign::report::exit;
+use deadheat_campaign::report::notice::SANITIZER_LOSSES;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -32,6 +33,10 @@ pub fn doctor() -> ExitCode {
         }
     };
     tell("processor", Weight::Needed, processor());
+    if Frontend::take(&mut Vec::new()).is_ok_and(|chosen| chosen != Frontend::Pass) {
+        let loss = format!("it chooses ThreadSanitizer's instrumentation. {SANITIZER_LOSSES}. To get the full tool: unset {VARIABLE}");
+        tell(VARIABLE, Weight::Useful, Err(loss));
+    }
     let compiler = Compiler::choose(Frontend::Pass, Language::C).map_err(|error| error.to_string());
     match compiler.as_ref().ok().and_then(Compiler::fallback) {
         Some(loss) => tell("compiler", Weight::Useful, Err(loss)),

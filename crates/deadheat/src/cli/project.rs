@@ -11,6 +11,7 @@ mod test_switch;
 pub use targets::Wanted;
 
 use super::refusal::Refusal;
+use crate::driver::compiler::Compiler;
 use crate::driver::private_build::{self, Change, Needs, PROJECT_BUILD, PrivateBuild};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::suite::discovery::BuildSystem;
@@ -45,7 +46,7 @@ pub struct Project {
     source: OsString,
     /// The user's arguments for `cmake`, `meson setup`, `make` or `pip install`.
     arguments: Vec<OsString>,
-    /// The path of deadheat, its size and its time of modification.
+    /// The path of deadheat, its size and its time of modification, and the compiler that it uses.
     tool: String,
     /// The user's choice among the configurations of a multi-configuration generator.
     #[serde(default)]
@@ -111,7 +112,7 @@ impl Project {
             kind,
             source: source.into(),
             arguments: arguments.map(Into::into).or_else(remembered).unwrap_or_default(),
-            tool: format!("{} {identity:?}", tool.display()),
+            tool: format!("{} {identity:?} {}", tool.display(), Compiler::identity()),
             configuration: None,
             interpreter: None,
         })
@@ -156,11 +157,12 @@ impl Project {
         })
     }
 
-    /// Builds what a program needs again after a change.
-    pub fn rebuild(&self, program: &Path) -> Result<(), Refusal> {
+    /// Builds what a program needs again after a change. If only the whole test command can show whether the program is still a
+    /// test, that command is returned instead, for the caller to run.
+    pub fn rebuild(&self, program: &Path) -> Result<Option<Built>, Refusal> {
         match self.kind {
             Kind::Make => self.with_steps(|steps, _| make::rebuild(steps, program)),
-            _ => self.build(Wanted::Program(program)).map(drop),
+            _ => self.build(Wanted::Program(program)).map(|_| None),
         }
     }
 

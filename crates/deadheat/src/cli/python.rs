@@ -159,7 +159,7 @@ fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<(
     };
     let clang = crate::driver::uninstrumented_compiler().map_err(io::Error::other)?;
     common(
-        crate::driver::clang::command(&clang)
+        crate::driver::clang::command(&clang, &[])
             .args(["-c", "-fvisibility=hidden"])
             .args(UNINSTRUMENTED.map(|(name, _)| name)),
     )?;

@@ -40,7 +40,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         _ => {}
     }
     let clang = match installation::clang() {
-        Ok(clang) => crate::driver::clang::command_words(&clang),
+        Ok(clang) => crate::driver::clang::command_words(&clang, &[]),
         Err(error) if !scan.compile_commands.is_empty() => {
             return failed(&format!("{error}. To install it: {}", crate::driver::fallback::install_clang()));
         }

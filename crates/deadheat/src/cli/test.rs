@@ -3,7 +3,7 @@
 mod cargo_runner;
 pub(super) mod cargo_shim;
 pub mod cargo_targets;
-mod command;
+pub(super) mod command;
 mod doc_tests;
 pub mod flaky;
 pub mod launch;

@@ -6,11 +6,12 @@ use super::arguments::groups::{Completeness, Oracles};
 use super::config::Configured;
 use super::project::Project;
 use super::refusal::Refusal;
-use super::test::cargo_targets;
+use super::test::{cargo_targets, command};
 use super::{duration, output, replay};
 use clap::Args;
 use deadheat_campaign::Store;
 use deadheat_campaign::confirm::Program;
+use deadheat_campaign::suite::test_case::Test;
 use deadheat_campaign::verify::{self, Target};
 use settings::Prepared;
 use std::ffi::OsString;
@@ -113,7 +114,7 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     let target = target.ok_or_else(|| refusal(replay::not_recorded(&store, &arguments.id)))?;
     let Prepared {
         options,
-        settings,
+        mut settings,
         completeness,
     } = settings::prepare(arguments, &target, &store, &directory)?;
     drop(store);
@@ -122,7 +123,16 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
         // A Python test runs in deadheat's launcher, so only its working directory belongs to the project.
         let old = target.input.program();
         match Project::of_program(if old.is_python() { &old.directory } else { &old.file }) {
-            Some(project) => project.rebuild(target.file())?,
+            Some(project) => {
+                if let Some(test_command) = project.rebuild(target.file())? {
+                    let tests = command::tests_of(test_command, &directory, &options)?;
+                    let has_name = |test: &Test| target.test.as_ref().is_some_and(|old| old.name == test.name);
+                    let is_same = |test: &Test| {
+                        has_name(test) || (&test.program.file, &test.program.args) == (&old.file, &old.args)
+                    };
+                    settings.is_no_longer_started = !tests.iter().any(is_same);
+                }
+            }
             None => file = cargo_targets::rebuild(&directory, target.file())?,
         }
     }

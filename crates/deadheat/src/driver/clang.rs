@@ -82,7 +82,7 @@ impl Clang {
 ///
 /// Only conda's clang needs any. It would use a root directory of its own, in which a project finds none of its dependencies.
 /// That root still serves where the system has no headers, and a `--sysroot` of the user's comes later and wins.
-pub fn command_words(compiler: &Path) -> Vec<OsString> {
+pub fn command_words(compiler: &Path, arguments: &[OsString]) -> Vec<OsString> {
     let mut words = vec![OsString::from(compiler)];
     let is_clang = compiler
         .file_name()
@@ -98,15 +98,21 @@ pub fn command_words(compiler: &Path) -> Vec<OsString> {
                 OsStr::new("--gcc-toolchain="),
                 prefix.as_os_str(),
             ]));
+        } else if !arguments
+            .iter()
+            .any(|word| word.to_string_lossy().starts_with("-fopenmp"))
+        {
+            // Its configuration would have programs load conda's libraries. Only its C++ library and OpenMP's runtime need that.
+            words.push("--no-default-config".into());
         }
     }
     words
 }
 
-/// The same as a command.
-pub fn command(compiler: &Path) -> Command {
+/// The same as a command, which does not have the `arguments` yet.
+pub fn command(compiler: &Path, arguments: &[OsString]) -> Command {
     let mut command = Command::new(compiler);
-    command.args(&command_words(compiler)[1..]);
+    command.args(&command_words(compiler, arguments)[1..]);
     command
 }
 

@@ -66,6 +66,14 @@ impl Compiler {
         })
     }
 
+    /// A text that changes if C and C++ code would now be compiled in another way, so that old objects must not be reused.
+    pub fn identity() -> String {
+        let chosen = Frontend::take(&mut Vec::new()).and_then(|wanted| Compiler::choose(wanted, Language::C));
+        chosen
+            .map(|chosen| format!("{:?} {}", chosen.frontend, chosen.program.display()))
+            .unwrap_or_default()
+    }
+
     /// What the user loses by a fallback.
     pub fn fallback(&self) -> Option<String> {
         Some(format!(

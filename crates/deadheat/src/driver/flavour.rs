@@ -82,7 +82,7 @@ pub fn symbolic(
     let clang = Clang::for_bitcode(&[program.to_owned()]).ok().filter(|clang| llvm_parts::pass(clang.major).is_ok());
     let unavailable = |why: Unavailable| FlavourError::Compiler(why.to_string());
     let with_pass = |command, major| llvm_parts::pass(major).map(|pass| Backend { command, pass }).map_err(unavailable);
-    let for_source = clang.as_ref().map(|clang| with_pass(super::clang::command_words(&clang.path), clang.major)).transpose()?;
+    let for_source = clang.as_ref().map(|clang| with_pass(super::clang::command_words(&clang.path, &[]), clang.major)).transpose()?;
     let for_bitcode = match Llvm::of_newer_rustc(&[program.to_owned()], clang.as_ref()) {
         Some(llvm) => with_pass(llvm.code_generator().map_err(unavailable)?, llvm.major)?,
         None => for_source.clone().ok_or_else(|| FlavourError::NoClang(super::fallback::install_clang()))?,
@@ -218,7 +218,7 @@ fn link_command(
     let mut line = CommandLine::parse(language, &words);
     super::thread_sanitizer::remove(&mut line);
     let compiler = super::compiler::Compiler::for_questions(super::frontend::Frontend::Pass, language)?;
-    let mut command = super::clang::command(&compiler.program);
+    let mut command = super::clang::command(&compiler.program, &words);
     command.args((!compiler.frontend.is_gcc()).then_some("-Qunused-arguments"));
     // A program that was copied elsewhere still links, unless it named libraries by relative paths.
     if Path::new(&record.directory).is_dir() {

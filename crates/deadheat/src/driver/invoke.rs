@@ -118,7 +118,7 @@ pub fn run(language: Language, arguments: &[OsString], caller: Caller) -> Result
     }
     let as_written = plan.changes_nothing(&line) && words.len() == arguments.len();
     let long = if as_written { None } else { shorten(&mut all) };
-    let mut command = super::clang::command(&compiler);
+    let mut command = super::clang::command(&compiler, &words);
     command.args(&all).envs(prefix_map::for_pass(&line));
     if std::env::var_os(TUNABLES).is_none() {
         command.env(TUNABLES, FAST_MALLOC);
@@ -140,7 +140,7 @@ fn run_uninstrumented(language: Language, arguments: &[OsString]) -> DriverError
     let gcc = Frontend::Gcc.compiler(language).map(|gcc| (gcc, None));
     match gcc.or_else(|_| installation::clang().map(|clang| (clang, mode))) {
         Ok((program, mode)) => DriverError::Start {
-            source: super::clang::command(&program).args(mode).args(arguments).exec(),
+            source: super::clang::command(&program, arguments).args(mode).args(arguments).exec(),
             program,
         },
         Err(error) => error,

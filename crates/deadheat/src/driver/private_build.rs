@@ -26,6 +26,9 @@ pub const PROJECT_BUILD: &str = ".deadheat-build";
 /// The link in the directory of a build to deadheat's directory in the project. The build is removed once that is gone.
 const OWNER: &str = "owner";
 
+/// The file in the directory of a build that has [`PrivateBuild::scripts_hash`].
+const SCRIPTS: &str = "scripts-hash";
+
 /// What a kind of build needs.
 #[derive(Clone, Debug, Default)]
 pub struct Needs {
@@ -125,7 +128,13 @@ impl PrivateBuild {
             keeps_assertions: needs.keeps_assertions,
         };
         settings.save(&self.directory)?;
+        fs::write(self.directory.join(SCRIPTS), listing.scripts_hash())?;
         copy::update(&self.directory, &self.root(), &listing, needs.is_incremental)
+    }
+
+    /// A text that changes with any file of the project that is neither compiled nor a binary, as of the last update.
+    pub fn scripts_hash(&self) -> io::Result<String> {
+        fs::read_to_string(self.directory.join(SCRIPTS))
     }
 
     /// Takes the build's changes to copied files as its own, so that the next update keeps them.

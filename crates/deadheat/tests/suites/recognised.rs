@@ -64,6 +64,16 @@ fn a_cmake_project_is_built_with_its_tests_and_a_fix_is_verified() {
 }
 
 #[test]
+fn another_front_end_builds_the_project_again() {
+    let project = counter("CMakeLists.txt");
+    for (frontend, is_weaker) in [("gcc", true), ("pass", false)] {
+        let mut test = project.0.tool(&["test", "--effort=quick"]);
+        let printed = text(&test.env("DEADHEAT_FRONTEND", frontend).output().unwrap());
+        assert_eq!(printed.contains("To get the full tool"), is_weaker, "{printed}");
+    }
+}
+
+#[test]
 fn a_project_is_built_for_a_flaky_test() {
     let flaky = ["flaky", "--native-runs", "3", "--budget", "10m", "--filter", "parallel"];
     let project = counter("CMakeLists.txt");

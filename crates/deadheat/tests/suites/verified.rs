@@ -35,6 +35,26 @@ fn a_cargo_test_that_was_renamed_or_ignored_is_not_fixed() {
 }
 
 #[test]
+fn a_makefile_and_its_scripts_must_still_start_the_test() {
+    let project = Project::copy("verified", "verified-make");
+    std::fs::remove_file(project.0.join("CMakeLists.txt")).unwrap();
+    project.0.write(
+        "Makefile",
+        "check: count\n\tsh run.sh\ncount: count.c\n\t$(CC) -pthread count.c -o count\n",
+    );
+    project.0.write("run.sh", "./count fast\n");
+    choose(&project, "", 0, 0);
+    assert_eq!(project.0.run(&["test", "-j1"]).0, 1);
+    choose(&project, "_Atomic", 0, 0);
+    for script in ["./count quick\n", "true\n"] {
+        project.0.write("run.sh", script);
+        expect(&project, &[], 3, "not-run", "no longer has a test `count fast`");
+    }
+    project.0.write("run.sh", "./count quick\n./count fast\n");
+    expect(&project, &[], 0, "not-reproduced", "");
+}
+
+#[test]
 fn ctest_and_the_configuration_file_must_still_run_the_test() {
     let project = Project::copy("verified", "verified-ctest");
     choose(&project, "", 0, 0);

@@ -4,13 +4,26 @@ use super::Built;
 use super::steps::Steps;
 use crate::cli::refusal::Refusal;
 use std::ffi::OsString;
+use std::fs;
 use std::path::Path;
 
 /// The names of a makefile.
 pub(super) const FILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
 
-/// Configures the copy, and returns the test command.
+/// The file beside the copy that has the hash of the project's makefiles and scripts at the last `deadheat test`.
+const TESTED_SCRIPTS: &str = "tested-scripts";
+
+/// Configures the copy for a test of the project, and returns the test command.
 pub(super) fn prepare(steps: &Steps<'_>) -> Result<Built, Refusal> {
+    let noted = steps
+        .private
+        .scripts_hash()
+        .and_then(|hash| fs::write(steps.private.beside(TESTED_SCRIPTS), hash));
+    noted.map_err(|error| Refusal::Failed(format!("the copy of the project cannot be written: {error}")))?;
+    test_command(steps)
+}
+
+fn test_command(steps: &Steps<'_>) -> Result<Built, Refusal> {
     let (target, _) = configure(steps)?;
     Ok(Built::Command {
         launcher: steps.private.launcher(),
@@ -24,7 +37,11 @@ pub(super) fn prepare(steps: &Steps<'_>) -> Result<Built, Refusal> {
 }
 
 /// Builds a program again. Unless the makefile shows a shorter way, that takes the test target, which runs the tests too.
-pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<(), Refusal> {
+/// After a change of a makefile or a script, the tests may be other ones, so the test command is returned and nothing is built.
+pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<Option<Built>, Refusal> {
+    if fs::read_to_string(steps.private.beside(TESTED_SCRIPTS)).ok() != steps.private.scripts_hash().ok() {
+        return test_command(steps).map(Some);
+    }
     let (target, database) = configure(steps)?;
     let mut make = steps.command("make")?;
     make.arg("-k").args(&steps.project.arguments);
@@ -39,7 +56,11 @@ pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<(), Refusal> 
     };
     let result = steps.run(&mut make);
     // Another test may fail, or fail to build. The old program was removed with the change.
-    if program.exists() { Ok(()) } else { result }
+    if program.exists() {
+        Ok(None)
+    } else {
+        result.map(|()| None)
+    }
 }
 
 /// Returns the test target, and the output of `make -p`.

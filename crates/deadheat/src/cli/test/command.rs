@@ -1,14 +1,16 @@
 //! `--command`, and the scripts of build systems: tests that are found by running something for real.
 
 use super::{Place, Prepared, TestOptions, cargo_shim, settings};
+use crate::cli::project::Built;
 use crate::cli::refusal::Refusal;
+use crate::driver::private_build;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::Format;
 use deadheat_campaign::session::test_suite::DEFAULT_LIMIT;
 use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};
 use deadheat_campaign::suite::test_case::Test;
-use deadheat_campaign::{HuntError, store};
+use deadheat_campaign::{HuntError, Options, store};
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,9 @@ const SCRIPT_HOST: &str = include_str!("script_host.c");
 const REBUILD: &str = ".
   Remove the earlier build, and let the command build again: make clean && deadheat test --command 'make check'
   If the harness caches results, make it run the tests again";
+
+const NAME_COMMAND: &str = ".
+  If another command runs the tests, name it with --command. That builds in your own directory";
 
 /// The place of `--command`.
 pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
@@ -54,6 +59,33 @@ pub(super) fn in_private_build(
         (command.args, command.directory) = ([&launcher[1..], words].concat(), directory);
     }
     Ok(place)
+}
+
+/// Runs the test command of a private build once, and returns the tests that it has started. Its output goes to standard error.
+pub fn tests_of(built: Built, store: &Path, options: &Options) -> Result<Vec<Test>, Refusal> {
+    let Built::Command {
+        launcher,
+        words,
+        directory,
+    } = built
+    else {
+        return Ok(Vec::new());
+    };
+    let Place::Command(name, program) = in_private_build(&launcher, &words, directory)? else {
+        return Ok(Vec::new());
+    };
+    let command = TestCommand {
+        name,
+        program,
+        streams: [Stdio::null(), io::stderr().into(), Stdio::inherit()],
+        is_launched: false,
+        limit: options.limit.unwrap_or(DEFAULT_LIMIT),
+    };
+    let mut discovery = Discovery::default();
+    discovery
+        .add_command(command, store, &|| options.interrupted.load(Relaxed))
+        .map_err(not_recorded)?;
+    Ok(discovery.finish().tests)
 }
 
 /// A command with this process's whole environment, since it may build with deadheat too.
@@ -101,6 +133,7 @@ impl TestOptions {
         let (failure, advice) = match added.map_err(not_recorded)? {
             _ if options.interrupted.load(Relaxed) => return Err(HuntError::Interrupted.into()),
             (_, true) => return Ok(()),
+            (End::Exit(0), _) if private_build::original(&shell.directory).is_some() => ("", NAME_COMMAND),
             (End::Exit(0), _) => ("", REBUILD),
             _ => ("failed, and ", ""),
         };

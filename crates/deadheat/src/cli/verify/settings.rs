@@ -61,6 +61,7 @@ pub(super) fn prepare(
             baselines: own.baseline.into_iter().chain(usual.baseline.clone()).collect(),
             has_price: asked.has_price() && target.test.as_ref().is_some_and(|test| test.had_price),
             is_skipped: own.skip,
+            is_no_longer_started: false,
         },
         options: Options {
             effort: asked.effort(),

@@ -51,7 +51,7 @@ impl CxxLibrary {
 
     /// A text that changes with the library's headers: the macros of `<version>`, which include its release.
     pub(super) fn version(self, clang: &Path) -> String {
-        let mut command = crate::driver::clang::command(clang);
+        let mut command = crate::driver::clang::command(clang, &[]);
         command
             .args(self.flags())
             .args(["-E", "-dM", "-include", "version", "-"]);

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
+use std::hash::BuildHasher;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
@@ -26,6 +27,9 @@ const TOOL_MARKS: [&str; 2] = ["pyvenv.cfg", "conda-meta"];
 const BUILD_FILES: [&str; 5] = ["Makefile", "GNUmakefile", "configure", "CMakeLists.txt", "meson.build"];
 /// The extensions of text files that stand for the objects or test results of an earlier build.
 const PRODUCT_EXTENSIONS: [&str; 4] = ["lo", "la", "trs", "gch"];
+
+/// The extensions of the files that a compiler reads.
+const SOURCE_EXTENSIONS: [&str; 10] = ["c", "cc", "cpp", "cxx", "h", "hh", "hpp", "hxx", "inl", "rs"];
 
 /// What the copy has at one path.
 #[derive(Clone, Debug, Hash)]
@@ -80,6 +84,22 @@ fn has_any(directory: &Path, names: &[&str]) -> bool {
 }
 
 impl Listing {
+    /// A hash of the versions of all files that are not sources, binaries or git's own: makefiles, scripts and lists of tests.
+    pub fn scripts_hash(&self) -> String {
+        let is_source = |path: &Path| {
+            path.extension()
+                .is_some_and(|extension| SOURCE_EXTENSIONS.iter().any(|known| extension == *known))
+        };
+        let is_script = |(path, entry): &(&PathBuf, &Entry)| {
+            matches!(entry, Entry::File { is_binary: false, .. })
+                && !is_source(path)
+                && !path.iter().any(|name| name == ".git")
+        };
+        rustc_hash::FxBuildHasher
+            .hash_one(Vec::from_iter(self.entries.iter().filter(is_script)))
+            .to_string()
+    }
+
     /// Lists a project. The directories `omitted` are left out, and those that are `shared` are only linked.
     pub fn of(project: &Path, keeps_products: bool, omitted: &[PathBuf], shared: &[PathBuf]) -> io::Result<Listing> {
         let tracked = (!keeps_products).then(|| tracked_files(project));

@@ -124,7 +124,7 @@ fn version(rustc: &Path, arguments: &[OsString]) -> Result<ExitCode, DriverError
         .output()
         .map_err(failed)?;
     print!("{}", String::from_utf8_lossy(&output.stdout));
-    let frontend = (Frontend::take(&mut Vec::new())?, Toolchain::of(rustc)?.sites().ok());
+    let frontend = (Frontend::take(&mut Vec::new())?, Toolchain::of(rustc)?.sites().ok(), super::compiler::Compiler::identity());
     println!(
         "deadheat: {} {} {frontend:?}",
         env!("CARGO_PKG_VERSION"),
