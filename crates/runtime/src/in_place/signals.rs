@@ -148,7 +148,9 @@ impl Layer {
     /// Emulates `tgkill`.
     pub(super) fn send(&mut self, thread: i32, signal: i32, trap: Option<Trap<'_>>) -> isize {
         use libc::{SIGCHLD, SIGCONT, SIGSTOP, SIGTTOU, SIGURG, SIGWINCH};
-        if signal == 0 {
+        // Since glibc 2.41, `pthread_cancel` also sends this signal. It only ends a system call, and no other thread is in one.
+        const SIGCANCEL: i32 = 32;
+        if signal == 0 || signal == SIGCANCEL && thread != self.fibers.running().id {
             return if self.fibers.exists(thread) {
                 0
             } else {
