@@ -19,7 +19,7 @@ const ALWAYS_BUILT: [u32; 2] = [22, 23];
 /// A shared object in the folder of each version.
 struct Part {
     file: &'static str,
-    /// Its C++ files, below `crates`.
+    /// The part's C++ files, below `crates`.
     sources: &'static [&'static str],
     /// The crate with its Rust code.
     library: Option<&'static str>,

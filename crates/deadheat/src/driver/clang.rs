@@ -81,7 +81,7 @@ impl Clang {
 /// A compiler's command, with the options that make it use the system's headers and libraries.
 ///
 /// Only conda's clang needs any. It would use a root directory of its own, in which a project finds none of its dependencies.
-/// That root still serves where the system has no headers, and a `--sysroot` of the user's comes later and wins.
+/// conda's root still serves where the system has no headers, and a `--sysroot` of the user's comes later and wins.
 pub fn command_words(compiler: &Path, arguments: &[OsString]) -> Vec<OsString> {
     let mut words = vec![OsString::from(compiler)];
     let is_clang = compiler

@@ -43,7 +43,7 @@ fn part(major: u32, name: &str) -> Result<PathBuf, Unavailable> {
 pub struct Llvm {
     /// Its major version.
     pub major: u32,
-    /// Its file, or a name that the loader looks for in the system's directories.
+    /// The library's path, or a name that the loader looks for in the system's directories.
     pub library: PathBuf,
 }
 

@@ -15,10 +15,11 @@ fn builds_and_proves(place: &Place, mut compiler: Command, reason: &str) {
         told.contains(reason) && told.contains("To get the full tool: "),
         "{told}"
     );
-    let (status, told) = place.run(&["hunt", "--fail-fast", "--", "./races"]);
+    let output = place.tool(&["hunt", "--fail-fast", "--", "./races"]).output().unwrap();
+    let (status, told) = (output.status.code(), String::from_utf8_lossy(&output.stdout));
     let warning = told.lines().rev().nth(1).unwrap();
     assert!(
-        status == 1 && warning.contains("weak memory orders") && warning.contains("To get the full tool, "),
+        status == Some(1) && warning.contains("weak memory orders") && warning.contains("To get the full tool, "),
         "{told}"
     );
 }
