@@ -96,6 +96,12 @@ pub fn copy_dist(place: &Path) -> Outcome {
             return Err(format!("{needed} is not built: run `cargo xtask build` first").into());
         }
     }
+    // An earlier installation may have the pass for a version of LLVM that this one lacks. It would not match the new runtime.
+    for earlier in fs::read_dir(place.join(part::LLVM)).into_iter().flatten().flatten() {
+        if earlier.path().is_dir() && !dist.join(part::LLVM).join(earlier.file_name()).exists() {
+            fs::remove_dir_all(earlier.path())?;
+        }
+    }
     copy(&dist, place)?;
     let mut tool = Command::new(dist.join(part::TOOL));
     Ok(process::run(tool.arg("write-manual").arg(place.join("share")))?)
