@@ -280,12 +280,12 @@ pub fn any_mapping(mut test: impl FnMut(&Range<u64>) -> bool) -> bool {
     any
 }
 
-/// Calls `mapping` with the address range and protection of each file's mapping that this process may not write to, nor others through.
-pub fn constant_mappings(mut mapping: impl FnMut(Range<u64>, i32)) {
+/// Calls `mapping` with the address range of each file's mapping that this process may not write to, nor others through.
+pub fn constant_mappings(mut mapping: impl FnMut(Range<u64>)) {
     maps::each(|found| {
         let is_constant = found.protection & !libc::PROT_EXEC == libc::PROT_READ && !found.is_shared;
         if is_constant && found.name.contains(&b'/') {
-            mapping(found.range, found.protection);
+            mapping(found.range);
         }
         true
     });

@@ -6,7 +6,7 @@ use super::arguments::Scan;
 use super::refusal::failed;
 use super::refusal::Refusal;
 use super::interrupt::before_budget;
-use crate::driver::{installation, llvm_parts};
+use crate::driver::llvm_parts;
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
 use deadheat_campaign::report::notice::ShardNotice;
@@ -39,7 +39,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         false if scan.store.is_some() => return super::refusal::misused(&"--store needs --shard or --engine slurm"),
         _ => {}
     }
-    let clang = match installation::clang() {
+    let clang = match crate::driver::clang::path() {
         Ok(clang) => crate::driver::clang::command_words(&clang, &[]),
         Err(error) if !scan.compile_commands.is_empty() => {
             return failed(&format!("{error}. To install it: {}", crate::driver::fallback::install_clang()));

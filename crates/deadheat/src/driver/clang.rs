@@ -116,6 +116,11 @@ pub fn command(compiler: &Path, arguments: &[OsString]) -> Command {
     command
 }
 
+/// The path of the user's clang.
+pub fn path() -> Result<PathBuf, DriverError> {
+    Ok(Clang::find()?.path)
+}
+
 fn version_in_name(path: &Path) -> Option<u32> {
     path.file_name()?.to_str()?.strip_prefix("clang-")?.parse().ok()
 }

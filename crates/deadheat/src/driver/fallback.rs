@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use super::clang::{Clang, SUPPORTED};
 use super::installation::which;
 use super::llvm_parts;
-use super::rust::toolchain::Toolchain;
+use super::rust::toolchain::{self, Toolchain};
 
 /// The command that gives Rust code the pass.
 pub const INSTALL_RUST: &str = "rustup default 1.100";
@@ -43,7 +43,7 @@ pub fn command_for_c() -> Option<String> {
 
 /// What the user must do to get the pass for a program that calls the ThreadSanitizer interface.
 pub fn remedy() -> String {
-    let rust = super::rust::rustc().and_then(|rustc| Toolchain::of(&rustc));
+    let rust = toolchain::rustc().and_then(|rustc| Toolchain::of(&rustc));
     let for_rust = rust.is_ok_and(|toolchain| toolchain.plugin().is_err());
     match (command_for_c(), for_rust) {
         (Some(command), true) => format!("run `{command}` for C and C++ or `{INSTALL_RUST}` for Rust, and build again"),

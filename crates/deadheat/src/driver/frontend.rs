@@ -80,7 +80,7 @@ impl Frontend {
     /// The compiler to run.
     pub fn compiler(self, language: Language) -> Result<PathBuf, DriverError> {
         if self != Frontend::Gcc {
-            return installation::clang();
+            return super::clang::path();
         }
         let (variable, name) = match language {
             Language::C => ("DEADHEAT_GCC", "gcc"),

@@ -72,11 +72,6 @@ pub fn bin() -> PathBuf {
     }
 }
 
-/// The path of the user's clang.
-pub fn clang() -> Result<PathBuf, DriverError> {
-    Ok(super::clang::Clang::find()?.path)
-}
-
 /// The program of this name on the path, or at this path.
 pub fn which(name: &OsStr) -> Option<PathBuf> {
     let program = |path: PathBuf| is_program(&path).then_some(path);

@@ -21,6 +21,7 @@ use super::installation::{self, Parts};
 use super::link_record::LinkRecord;
 use super::linker;
 use super::log::{self, Entry};
+use super::rust::command_line::TARGET;
 use super::plan::{self, Output, Plan};
 use super::error::DriverError;
 use super::{ignorelist, prefix_map, response_file, thread_sanitizer};
@@ -45,7 +46,7 @@ pub enum Caller {
 
 /// Becomes clang. Returns only if that fails.
 pub fn run(language: Language, arguments: &[OsString], caller: Caller) -> Result<Infallible, DriverError> {
-    if caller == Caller::User && super::rust::cargo::compiles_for_build_script() {
+    if caller == Caller::User && compiles_for_build_script() {
         return Err(run_uninstrumented(language, arguments));
     }
     let mut words = response_file::expand(arguments);
@@ -134,11 +135,21 @@ pub fn run(language: Language, arguments: &[OsString], caller: Caller) -> Result
     })
 }
 
+/// Whether this process compiles C code for a build dependency or a procedural macro, which run without deadheat's runtime.
+///
+/// The `cc` crate picks the same compiler for those as for the program, since both have one target. Only cargo's output
+/// directory differs: for the program it is `TARGET/PROFILE/build/PACKAGE/HASH/out`, or one level less in cargo's older layout.
+fn compiles_for_build_script() -> bool {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    let is_our_build = variable("RUSTC_WRAPPER").is_some_and(|wrapper| wrapper.ends_with("deadheat-rustc"));
+    is_our_build && variable("OUT_DIR").is_some_and(|out| !out.iter().rev().take(6).any(|name| name == TARGET))
+}
+
 /// Becomes the compiler that a build would use without deadheat. Returns only if that fails.
 fn run_uninstrumented(language: Language, arguments: &[OsString]) -> DriverError {
     let mode = (language == Language::Cxx).then_some("--driver-mode=g++");
     let gcc = Frontend::Gcc.compiler(language).map(|gcc| (gcc, None));
-    match gcc.or_else(|_| installation::clang().map(|clang| (clang, mode))) {
+    match gcc.or_else(|_| super::clang::path().map(|clang| (clang, mode))) {
         Ok((program, mode)) => DriverError::Start {
             source: super::clang::command(&program, arguments).args(mode).args(arguments).exec(),
             program,

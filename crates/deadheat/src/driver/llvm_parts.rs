@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use super::clang::{self, Clang, SUPPORTED};
 use super::installation;
-use super::rust::toolchain::Toolchain;
+use super::rust::toolchain::{self, Toolchain};
 
 /// Why there is no pass for a version of LLVM.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +70,7 @@ impl Llvm {
     /// The library of the user's rustc, if these files have Rust code whose bitcode the clang cannot read.
     pub fn of_newer_rustc(files: &[PathBuf], clang: Option<&Clang>) -> Option<Llvm> {
         files.iter().any(|file| clang::has_rust(file)).then_some(())?;
-        let llvm = Toolchain::of(&super::rust::rustc().ok()?).ok()?.llvm_library().ok()?;
+        let llvm = Toolchain::of(&toolchain::rustc().ok()?).ok()?.llvm_library().ok()?;
         clang.is_none_or(|clang| clang.major < llvm.major).then_some(llvm)
     }
 

@@ -47,7 +47,11 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
         .concurrency
         .iter()
         .try_for_each(|coverage| concurrency(out, coverage, options))?;
-    let (weaker, notices): (Vec<_>, Vec<_>) = report.notices.iter().cloned().partition(crate::Notice::is_weaker_mode);
+    let (weaker, notices): (Vec<_>, Vec<_>) = report
+        .notices
+        .iter()
+        .cloned()
+        .partition(crate::notice::Notice::is_weaker_mode);
     for note in crate::notice::for_terminal(&notices, options.verbose) {
         writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
     }

@@ -221,21 +221,31 @@ const MOST_HELD: usize = 8 << 20;
 
 /// Sees to it that a run's process gets the pages of code and constants with the fork, not one by one by faults. The
 /// kernel copies the page tables of a mapping only if that has pages of its own: each gets one, with what it held.
+///
+/// Where the kernel refuses the write, forked runs only take more faults. `mprotect` cannot replace it, because that would merge
+/// mappings, and a forked run must see the same list of them as a fresh process.
 fn hold_pages() {
     let mut left = MOST_HELD;
-    crate::memory::constant_mappings(|range, protection| {
-        let (start, length) = (range.start as usize, (range.end - range.start) as usize);
-        let Some(rest) = left.checked_sub(length) else { return };
-        left = rest;
-        // SAFETY: the mapping is private, keeps its contents, and gets its protection back.
-        unsafe {
-            if sys!(libc::SYS_mprotect, start, length, protection | libc::PROT_WRITE) == 0 {
-                sys!(libc::SYS_madvise, start, 1usize, libc::MADV_POPULATE_WRITE);
-                sys!(libc::SYS_mprotect, start, length, protection);
-            }
-            sys!(libc::SYS_madvise, start, length, libc::MADV_POPULATE_READ);
+    // SAFETY: a path with its end; a byte is written over itself, in a mapping of which pages are private.
+    unsafe {
+        let memory = sys!(
+            libc::SYS_open,
+            c"/proc/self/mem".as_ptr(),
+            libc::O_RDWR | libc::O_CLOEXEC
+        );
+        if memory < 0 {
+            return;
         }
-    });
+        crate::memory::constant_mappings(|range| {
+            let (start, length) = (range.start as usize, (range.end - range.start) as usize);
+            if length <= left {
+                left -= length;
+                sys!(libc::SYS_pwrite64, memory, start, 1usize, start);
+                sys!(libc::SYS_madvise, start, length, libc::MADV_POPULATE_READ);
+            }
+        });
+        sys!(libc::SYS_close, memory);
+    }
 }
 
 /// Sends to the tool.

@@ -31,7 +31,7 @@ impl Cargo {
     /// Finds cargo and the workspace, checks the toolchain, and makes the standard library's objects.
     pub fn prepare(arguments: &[OsString]) -> Result<Cargo, DriverError> {
         Parts::find()?;
-        let toolchain = Toolchain::of(&super::rustc()?)?;
+        let toolchain = Toolchain::of(&super::toolchain::rustc()?)?;
         toolchain.check()?;
         toolchain.sites()?;
         super::prepare(&toolchain)?;
@@ -155,16 +155,6 @@ pub fn variables() -> Result<Vec<(&'static str, OsString)>, DriverError> {
         ("CARGO_BUILD_TARGET", TARGET.into()),
         ("CARGO_TARGET_DIR", ordinary.join("deadheat").into()),
     ])
-}
-
-/// Whether this process compiles C code for a build dependency or a procedural macro, which run without deadheat's runtime.
-///
-/// The `cc` crate picks the same compiler for those as for the program, since both have one target. Only cargo's output
-/// directory differs: for the program it is `TARGET/PROFILE/build/PACKAGE/HASH/out`, or one level less in cargo's older layout.
-pub fn compiles_for_build_script() -> bool {
-    let variable = |name| std::env::var_os(name).map(PathBuf::from);
-    let is_our_build = variable("RUSTC_WRAPPER").is_some_and(|wrapper| wrapper.ends_with("deadheat-rustc"));
-    is_our_build && variable("OUT_DIR").is_some_and(|out| !out.iter().rev().take(6).any(|name| name == TARGET))
 }
 
 /// The cargo that called us, else the one on the path.

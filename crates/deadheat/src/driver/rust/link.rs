@@ -31,7 +31,7 @@ pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
         let major = std::env::var(LLVM_VARIABLE).ok().and_then(|major| major.parse().ok());
         let plugin = match major.zip(std::env::var_os(LIBRARY_VARIABLE)) {
             Some((major, library)) => Plugin::of(Llvm { major, library: library.into() }),
-            None => Toolchain::of(&super::rustc()?)?.plugin(),
+            None => Toolchain::of(&super::toolchain::rustc()?)?.plugin(),
         };
         let plugin = plugin.map_err(|why| DriverError::NoClang(why.to_string()))?;
         if !words.iter().any(|word| word.as_bytes().starts_with(b"-fuse-ld")) {
@@ -60,7 +60,7 @@ fn lld_options(words: &[OsString]) -> Vec<OsString> {
     let library = words.iter().map(Path::new).find(|word| is_toolchain_library(word));
     let shipped = library.and_then(|library| Some(library.ancestors().nth(2)?.join("bin/gcc-ld")));
     let shipped = shipped.filter(|directory| directory.join("ld.lld").exists());
-    let beside_clang = || installation::clang().ok()?.canonicalize().ok().map(|clang| clang.with_file_name("ld.lld"));
+    let beside_clang = || crate::driver::clang::path().ok()?.canonicalize().ok().map(|clang| clang.with_file_name("ld.lld"));
     match shipped {
         Some(directory) => vec![OsString::from_iter([OsStr::new("-B"), directory.as_os_str()]), "-fuse-ld=lld".into()],
         None if beside_clang().is_some_and(|lld| lld.exists()) || installation::which("ld.lld".as_ref()).is_some() => {

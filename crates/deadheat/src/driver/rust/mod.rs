@@ -25,7 +25,7 @@ use super::error::DriverError;
 use super::frontend::Frontend;
 use super::installation::{self, Parts};
 use command_line::RustcLine;
-use toolchain::{Plugin, Sites, Toolchain};
+use toolchain::{Plugin, Sites, Toolchain, rustc};
 
 /// Compiles Rust: replaces this process by rustc, or says why not.
 pub fn compile(arguments: &[OsString]) -> ExitCode {
@@ -137,14 +137,6 @@ fn version(rustc: &Path, arguments: &[OsString]) -> Result<ExitCode, DriverError
 fn is_rustc(word: &OsStr) -> bool {
     let path = Path::new(word);
     path.extension().is_none_or(|e| e != "rs") && path.file_stem().is_some_and(|name| name == "rustc")
-}
-
-/// The user's rustc: `$RUSTC`, else the one on the path.
-pub(super) fn rustc() -> Result<PathBuf, DriverError> {
-    let name = std::env::var_os("RUSTC").filter(|n| !n.is_empty());
-    let name = name.unwrap_or_else(|| "rustc".into());
-    installation::which(&name)
-        .ok_or_else(|| DriverError::NoRustc(format!("{} is not on the path: install Rust 1.100", name.display())))
 }
 
 /// This program under the linker's name.

@@ -10,6 +10,7 @@ use crate::driver::fallback::INSTALL_RUST;
 use crate::driver::error::DriverError;
 use crate::driver::clang::SUPPORTED;
 use crate::driver::frontend::Frontend;
+use crate::driver::installation;
 use crate::driver::llvm_parts::{self, Llvm, Unavailable};
 
 /// The pass for a toolchain, and the LLVM that instruments its standard library with it.
@@ -133,6 +134,14 @@ impl Toolchain {
             ))),
         }
     }
+}
+
+/// The user's rustc: `$RUSTC`, else the one on the path.
+pub fn rustc() -> Result<PathBuf, DriverError> {
+    let name = std::env::var_os("RUSTC").filter(|n| !n.is_empty());
+    let name = name.unwrap_or_else(|| "rustc".into());
+    installation::which(&name)
+        .ok_or_else(|| DriverError::NoRustc(format!("{} is not on the path: install Rust 1.100", name.display())))
 }
 
 fn parse(text: &str) -> Toolchain {
