@@ -5,7 +5,7 @@
 //! or -O2. `--smoke` runs one case of each expectation and stage, and `--cross-section` one of each in every
 //! folder, most of them as in a container. `--sample` runs those without the container, and `--restricted` any choice in it.
 //! A part of the cross-section runs with `DEADHEAT_IN_PLACE=check`. `--varied` runs the cross-section in that way, and all other
-//! cases in the default way. `--full` runs every level with seeds 0 to 8.
+//! cases but the longest explorations in the default way. `--full` runs every level with seeds 0 to 8.
 //! With `DEADHEAT_IN_PLACE=count`, the output says how many runs were made in place.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 

@@ -47,6 +47,28 @@ const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
 const EXPLORED: [u64; 2] = [1, 3];
 
+/// The longest explorations. `--varied` leaves them out, so that `make test` stays within its time; `make test-full` has them.
+const LONG_EXPLORATIONS: [&str; 18] = [
+    "c/inputs/copy_by_snprintf.c",
+    "c/inputs/getopt_long.c",
+    "c/inputs/infeasible.c",
+    "c/inputs/list_by_strsep.c",
+    "c/inputs/named_file.c",
+    "c/inputs/option_by_argp.c",
+    "c/inputs/two_files.c",
+    "c/inputs/two_numbers.c",
+    "cpp/inputs/cli11.cpp",
+    "cpp/inputs/file_stream.cpp",
+    "cpp/inputs/file_stream_libcxx.cpp",
+    "cpp/inputs/hash_map.cpp",
+    "cpp/inputs/hash_map_libcxx.cpp",
+    "cpp/inputs/ordered_map.cpp",
+    "cpp/inputs/standard_input_libcxx.cpp",
+    "cpp/inputs/string_stream_libcxx.cpp",
+    "rust/inputs/file_and_hash_map.rs",
+    "rust/inputs/standard_input.rs",
+];
+
 /// Cases that take as long as ten others. The cross-section and `--smoke` choose others where they can.
 const SLOW: [&str; 7] = [
     "c/environments/sscanf_guards_a_race.c",
@@ -160,7 +182,11 @@ impl Options {
 pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
     let is_skipped = |case: &Case| options.skip.as_ref().is_some_and(|text| case.name.contains(text));
-    let mut wanted: Vec<&Case> = cases.iter().filter(|c| c.name.contains(&options.filter) && !is_skipped(c)).collect();
+    let mut wanted: Vec<&Case> = cases
+        .iter()
+        .filter(|c| c.name.contains(&options.filter) && !is_skipped(c))
+        .collect();
+    wanted.retain(|case| !options.varied || !LONG_EXPLORATIONS.contains(&case.name.as_str()));
     let section = match options.cross_section || options.varied {
         true => cross_section(&wanted),
         false => Vec::new(),
@@ -238,7 +264,12 @@ fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
         }
     }
     let missing = IN_CONTAINER.saturating_sub(chosen.iter().filter(|case| is_sampled(case)).count());
-    by_hash.retain(|case| is_sampled(case) && !is_rust(case) && !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| c.name != case.name));
+    by_hash.retain(|case| {
+        is_sampled(case)
+            && !is_rust(case)
+            && !SLOW.contains(&case.name.as_str())
+            && chosen.iter().all(|c| c.name != case.name)
+    });
     chosen.extend(by_hash.into_iter().take(missing));
     chosen.sort_by_key(|case| &case.name);
     chosen
@@ -292,13 +323,20 @@ mod tests {
         cases.push(silent(SLOW[0].into()));
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
         let folder = |case: &Case| Path::new(&case.name).parent().unwrap().to_owned();
-        assert!(cases.iter().all(|case| chosen.iter().any(|job| folder(job.case) == folder(case))));
+        assert!(
+            cases
+                .iter()
+                .all(|case| chosen.iter().any(|job| folder(job.case) == folder(case)))
+        );
         assert!(chosen.iter().any(|job| job.case.name == "c/0/explored.c"));
         assert!(chosen.len() <= 202, "{}", chosen.len());
 
         cases.extend((0..30).map(|i| silent(format!("rust/{i}/a.rs"))));
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
-        assert_eq!(chosen.iter().filter(|job| job.case.name.starts_with("rust/")).count(), 1);
+        assert_eq!(
+            chosen.iter().filter(|job| job.case.name.starts_with("rust/")).count(),
+            1
+        );
     }
 
     #[test]
