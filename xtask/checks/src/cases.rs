@@ -140,11 +140,13 @@ mod tests {
         assert!(cases.len() >= 90);
         let varied = Options::parse(&["--varied".into()]).unwrap();
         let jobs = selection::jobs(&cases, &varied);
-        assert!(
-            cases
-                .iter()
-                .all(|case| jobs.iter().any(|job| job.case.name == case.name))
-        );
+        let left_out = |jobs: &[selection::Job<'_>]| {
+            let is_left_out = |name: &&str| jobs.iter().all(|job| job.case.name != *name);
+            Vec::from_iter(cases.iter().map(|case| case.name.as_str()).filter(is_left_out))
+        };
+        assert_eq!(left_out(&jobs), selection::LONG_EXPLORATIONS);
+        let full = Options::parse(&["--full".into()]).unwrap();
+        assert_eq!(left_out(&selection::jobs(&cases, &full)), [""; 0]);
         assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);
         for is_restricted in [false, true] {
             assert!(

@@ -48,7 +48,7 @@ const ALL_SEEDS: u64 = 9;
 const EXPLORED: [u64; 2] = [1, 3];
 
 /// The longest explorations. `--varied` leaves them out, so that `make test` stays within its time; `make test-full` has them.
-const LONG_EXPLORATIONS: [&str; 18] = [
+pub(super) const LONG_EXPLORATIONS: [&str; 18] = [
     "c/inputs/copy_by_snprintf.c",
     "c/inputs/getopt_long.c",
     "c/inputs/infeasible.c",
