@@ -58,6 +58,15 @@ fn a_clang_without_a_pass_does_not_weaken_rust() {
 }
 
 #[test]
+fn an_out_dir_outside_cargo_leaves_c_code_instrumented() {
+    let place = Place::new("rust-foreign-out-dir");
+    let mut compiler = place.tool(&["cc", "-###", "-xc", "/dev/null"]);
+    compiler.env("RUSTC_WRAPPER", dist().join("bin/deadheat-rustc"));
+    let printed = text(&compiler.env("OUT_DIR", "build").output().unwrap());
+    assert!(printed.contains("-fpass-plugin="), "{printed}");
+}
+
+#[test]
 fn c_code_links_into_a_build_script_and_is_checked_in_the_program() {
     let place = Place::new("rust-build-dependency");
     let racy = "#[test]\nfn bumps() { std::thread::scope(|s| { s.spawn(|| counter::bump()); counter::bump(); }); }\n";

@@ -142,7 +142,9 @@ pub fn run(language: Language, arguments: &[OsString], caller: Caller) -> Result
 fn compiles_for_build_script() -> bool {
     let variable = |name| std::env::var_os(name).map(PathBuf::from);
     let is_our_build = variable("RUSTC_WRAPPER").is_some_and(|wrapper| wrapper.ends_with("deadheat-rustc"));
-    is_our_build && variable("OUT_DIR").is_some_and(|out| !out.iter().rev().take(6).any(|name| name == TARGET))
+    // A makefile may export an `OUT_DIR` of its own. Only cargo sets this variable, and only for a build script.
+    let is_build_script = is_our_build && variable("CARGO_CFG_TARGET_ARCH").is_some();
+    is_build_script && variable("OUT_DIR").is_some_and(|out| !out.iter().rev().take(6).any(|name| name == TARGET))
 }
 
 /// Becomes the compiler that a build would use without deadheat. Returns only if that fails.
