@@ -16,12 +16,18 @@ use deadheat_confirm::{
 };
 use deadheat_model::{SiteId, Verdict};
 use deadheat_planner::Effort;
+use deadheat_planner::ablation::{self, Rule};
 use deadheat_report::baseline::Baseline;
 use deadheat_report::{Finding, Notice, Report, Suppressions, Trouble};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+
+/// The rule of the search that a developer's ablation has turned off.
+pub(crate) fn ablated() -> Option<Rule> {
+    Rule::named(&std::env::var(ablation::VARIABLE).ok()?)
+}
 
 /// How much of the pipeline is wanted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -191,7 +197,7 @@ impl Options {
             self.seed,
             self.switch,
         );
-        let search = (search, self.max_spurious, self.requires_exhaustive, self.shard);
+        let search = (search, self.max_spurious, self.requires_exhaustive, self.shard, ablated());
         let running = (self.isolate, self.follow, &self.oracle, &self.functions);
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();

@@ -64,7 +64,7 @@ impl Search for AccessEdges {
             (Choice::Search(schedule), Some(schedules)) => drop(schedules.observe(schedule, run, self.limit)),
             _ => {
                 let has_ended = !run.thread_steps.is_empty();
-                self.schedules = has_ended.then(|| Schedules::new(settings.seed, settings.switch, run, true));
+                self.schedules = has_ended.then(|| Schedules::new(settings, run, true));
                 self.price = run.counts.plain_cost();
             }
         }

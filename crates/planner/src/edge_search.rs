@@ -89,7 +89,7 @@ impl EdgeSearch {
             quiet: settings.earlier_quiet,
             price: (first.counts.detection_cost(), first.counts.plain_cost()),
             scope,
-            schedules: Schedules::new(settings.seed, settings.switch, first, false),
+            schedules: Schedules::new(settings, first, false),
             origins: BTreeMap::new(),
             in_beginning,
             is_for_late_edges,

@@ -4,6 +4,7 @@
 //! pairs, directed runs at hand-offs, random schedules, the search for a proven race's failures, and minimisation. Each of them
 //! gets the runs that fit into the effort's allowance.
 
+use crate::ablation::Rule;
 use deadheat_model::cost::Cost;
 use deadheat_model::weak::MemoryModel;
 use serde::{Deserialize, Serialize};
@@ -94,9 +95,16 @@ pub struct Settings {
     pub earlier_quiet: u32,
     /// The places of the object groups that hunts with earlier inputs have tried, ascending.
     pub earlier_places: Vec<u64>,
+    /// The rule that an ablation has turned off.
+    pub ablated: Option<Rule>,
 }
 
 impl Settings {
+    /// Whether the hunt uses this search or rule.
+    pub fn uses(&self, rule: Rule) -> bool {
+        self.ablated != Some(rule)
+    }
+
     /// Whether cost limits the optional steps.
     pub(crate) fn counts_cost(&self) -> bool {
         self.effort != Effort::Thorough && !self.has_fixed_tries

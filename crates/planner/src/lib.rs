@@ -6,6 +6,7 @@
 //! prefix of the whole hunt.
 #![forbid(unsafe_code)]
 
+pub mod ablation;
 mod access_edges;
 mod calls;
 mod directed;

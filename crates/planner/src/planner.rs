@@ -4,6 +4,7 @@
 //! that has cost least for its weight has the next turn. So a hunt that ends at any point has had a balanced search. Random schedules wait
 //! for all others, unless a race is proven. A higher effort goes on from where the normal one is finished.
 
+use crate::ablation::Rule;
 use crate::access_edges::AccessEdges;
 use crate::calls::CallEdges;
 use crate::directed::Directed;
@@ -31,6 +32,22 @@ enum Kind {
     Calls,
     Accesses,
     Random,
+}
+
+impl Kind {
+    /// The rule that turns this search off in an ablation. The edge search has several rules of its own.
+    fn rule(self) -> Option<Rule> {
+        match self {
+            Kind::FreedUses => Some(Rule::FreedUses),
+            Kind::Edges => None,
+            Kind::Directed => Some(Rule::Directed),
+            Kind::Exhaustive => Some(Rule::Exhaustive),
+            Kind::StaleReads => Some(Rule::StaleReads),
+            Kind::Calls => Some(Rule::CallEdges),
+            Kind::Accesses => Some(Rule::AccessEdges),
+            Kind::Random => Some(Rule::Random),
+        }
+    }
 }
 
 /// The searches, with their weights. These follow the bugs that each finds first. With 0, a search waits for all others.
@@ -327,6 +344,7 @@ impl Planner {
             && !self.accesses.has_failed
             && found.has_passing_run.map_or(allowance.runs() > 1, |has| !has);
         match (kind, &mut self.edges) {
+            _ if kind.rule().is_some_and(|rule| !self.settings.uses(rule)) => Vec::new(),
             (Kind::Directed, _) if self.scope == Scope::Whole => self.directed.next(&context),
             (Kind::Edges, Some(edges)) => edges.next(&context),
             _ if self.reach != Reach::All => Vec::new(),

@@ -5,7 +5,8 @@
 //! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
 //! samples further occurrences and combinations of them.
 
-use crate::effort::MAX_RUNS;
+use crate::ablation::Rule;
+use crate::effort::{MAX_RUNS, Settings};
 use crate::frontier::{Frontier, Test};
 use crate::item::{RunSummary, Scope};
 use crate::own_code::OwnEdges;
@@ -170,11 +171,14 @@ pub struct Schedules {
     has_fork_edges: bool,
     /// One of its runs has tried a lock.
     has_try_lock_edges: bool,
+    /// The rule that an ablation has turned off.
+    ablated: Option<Rule>,
 }
 
 impl Schedules {
     /// For a program with this `first` run. With `accesses`, the watched accesses have edges too.
-    pub fn new(seed: u64, switch: u32, first: &RunSummary, accesses: bool) -> Schedules {
+    pub fn new(settings: &Settings, first: &RunSummary, accesses: bool) -> Schedules {
+        let (seed, switch) = (settings.seed, settings.switch);
         let policies = Policies::new(seed, switch, &first.thread_steps);
         Schedules {
             frontier: Frontier::default(),
@@ -199,7 +203,17 @@ impl Schedules {
             forgotten: 0,
             has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
             has_try_lock_edges: first.tries_locks,
+            ablated: settings.ablated,
         }
+    }
+
+    fn uses(&self, rule: Rule) -> bool {
+        self.ablated != Some(rule)
+    }
+
+    /// The schedules that may test a single edge or pair, of which the effort allows this many.
+    fn singles(&self, allowed: u32) -> u32 {
+        if self.uses(Rule::EdgePairs) { allowed } else { 0 }
     }
 
     /// Leaves out this many of the fixed schedules.
@@ -224,11 +238,15 @@ impl Schedules {
 
     /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge or pair.
     pub fn has_tests(&self, singles: u32) -> bool {
+        if !self.uses(Rule::EdgeTests) {
+            return self.made < FIXED;
+        }
+        let singles = self.singles(singles);
         let own = self.own.as_ref().is_some_and(|own| own.has_tests(singles));
         own || self.forgotten > 0
             || self.made < FIXED
             || self.frontier.open() > 0
-            || self.frontier.has_edges_to_free()
+            || self.uses(Rule::EdgesToFree) && self.frontier.has_edges_to_free()
             || self.made < singles && self.frontier.has_pairs()
             || self.has_pairs_to_pack(singles)
     }
@@ -239,9 +257,11 @@ impl Schedules {
 
     /// The next schedule.
     pub fn next(&mut self, singles: u32) -> Schedule {
-        let number = self.made;
+        let fixed = [(1, Rule::Newest), (2, Rule::ShortSlices), (3, Rule::Abreast)];
+        self.made += u32::from(self.ablated.is_some_and(|rule| fixed.contains(&(self.made, rule))));
+        let (number, singles, tests_edges) = (self.made, self.singles(singles), self.uses(Rule::EdgeTests));
         self.made += 1;
-        let own = self.own.as_mut().filter(|_| number >= FIXED);
+        let own = self.own.as_mut().filter(|_| number >= FIXED && tests_edges);
         if let Some(test) = own.and_then(|own| own.next(singles, self.frontier.open() > 0)) {
             let mut schedule = self.schedule(number, Base::Fifo, test);
             schedule.reversals.frames = FULL_STACK;
@@ -251,6 +271,7 @@ impl Schedules {
             1 => (Base::Newest, Test::default()),
             0 | 2 => (Base::Fifo, Test::default()),
             3 => (Base::Abreast, Test::default()),
+            _ if !tests_edges => self.next_random(),
             _ => self.next_test(singles).unwrap_or_else(|| self.next_random()),
         };
         self.schedule(number, base, test)
@@ -305,6 +326,7 @@ impl Schedules {
     fn next_test(&mut self, singles: u32) -> Option<(Base, Test)> {
         let open = self.frontier.open();
         if (open == 0 || self.made % 4 == 3)
+            && self.uses(Rule::EdgesToFree)
             && let Some(test) = self.frontier.test_edge_to_free()
         {
             return Some((Base::Fifo, test));
@@ -360,7 +382,7 @@ impl Schedules {
             _ => self.walk(self.switch * tenths / 10),
         };
         let mut test = Test::default();
-        if number % 2 == 1 {
+        if number % 2 == 1 && self.uses(Rule::SampledPauses) {
             let sampled = self.frontier.locations().filter(|_| self.rng.chance(1, SAMPLED_EDGES));
             test.sources = sampled.collect();
             test.length = PAUSE_LENGTHS[(number / 2) as usize % PAUSE_LENGTHS.len()];

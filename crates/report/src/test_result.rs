@@ -69,6 +69,12 @@ pub struct TestResult {
     pub runs: u64,
     /// Wall-clock seconds.
     pub seconds: f64,
+    /// The seconds until its first real finding was proven.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_finding_seconds: Option<f64>,
+    /// The schedules that were checked until its first real finding was proven.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_finding_schedules: Option<u32>,
     /// Notices that concern this test only.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,

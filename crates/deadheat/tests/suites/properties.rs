@@ -45,7 +45,9 @@ fn ctest_properties_are_honoured() {
     // A duration may change in its last bit when it is read back.
     let without_times = |report: &serde_json::Value| {
         let mut tests = report["tests"].as_array().unwrap().clone();
-        tests.iter_mut().for_each(|test| test["seconds"] = 0.into());
+        for key in ["seconds", "first_finding_seconds"] {
+            tests.iter_mut().for_each(|test| test[key] = 0.into());
+        }
         tests
     };
     assert_eq!(without_times(&stored.json), without_times(&report.json));

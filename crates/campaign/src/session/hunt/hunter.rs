@@ -15,6 +15,7 @@ use deadheat_confirm::Account;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_dpor::Explorer;
 use deadheat_model::Verdict;
+use deadheat_planner::ablation::Rule;
 use deadheat_planner::{
     Allowance, Batch, Choice, Context, Cost, Effort, Item, Observation, Planner, Purse, RandomSearch, Reach, RunEnd,
     RunSummary, SAMPLE, Schedule, Scope, Search, Settings, Traits,
@@ -52,6 +53,8 @@ pub(super) struct Hunter<'a> {
     pub runs: SearchRuns<'a>,
     pub purse: Purse,
     pub times: Times,
+    /// When the first real finding was proven, and the number of schedules that had been checked by then.
+    pub first_finding: Option<(Instant, u32)>,
     settings: Settings,
     /// That of the latest scope.
     planner: Planner,
@@ -89,6 +92,7 @@ impl<'a> Hunter<'a> {
             runs,
             purse,
             times: Times::default(),
+            first_finding: None,
             settings,
             first,
             scope: Scope::Whole,
@@ -246,6 +250,8 @@ impl<'a> Hunter<'a> {
         let (before, begun) = (self.times.proving, Instant::now());
         let result = work(self);
         self.times.proving = before + begun.elapsed();
+        let proof = self.subject.log.first_proof.get();
+        self.first_finding = self.first_finding.or(proof.map(|at| (at, self.findings.phase.schedules)));
         result
     }
 
@@ -358,6 +364,7 @@ impl<'a> Hunter<'a> {
         let is_long = self.is_costly() && self.first.1.is_long();
         let can_cut = subject.endless.is_none() && !subject.baseline.is_bounded() && !subject.shares_files();
         let is_due = subject.searches() && is_long && can_cut && !subject.baseline.has_one_schedule();
+        let is_due = is_due && self.settings.uses(Rule::Beginning);
         let whole = if self.first.0 == Scope::Whole {
             whole.detection_cost()
         } else {

@@ -6,7 +6,7 @@ use super::hunter::Hunter;
 use super::search_runs::SearchRuns;
 use super::subject::{Deadlines, Log, Subject};
 use crate::findings::concurrency;
-use crate::options::{Extent, Hunt, HuntError, Options};
+use crate::options::{Extent, Hunt, HuntError, Options, ablated};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::progress::Progress;
@@ -65,6 +65,8 @@ pub(in crate::session) struct Searched {
     pub share: Option<Cost>,
     /// The records of its first run, if that has described generated tests.
     pub generated: Option<deadheat_confirm::Records>,
+    /// When the hunt of a suite's test proved its first real finding, and the number of schedules that it had checked by then.
+    pub first_finding: Option<(Instant, u32)>,
 }
 
 /// Hunts in one program with one input.
@@ -171,6 +173,7 @@ fn settings(options: &Options, rules: &Rules) -> Settings {
         shard: options.shard,
         earlier_quiet: options.earlier.barren,
         earlier_places: options.earlier.places.iter().copied().collect(),
+        ablated: ablated(),
     }
 }
 
@@ -187,6 +190,7 @@ fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> 
         mut runs,
         times,
         purse,
+        first_finding,
         ..
     } = hunter;
     let (concluding, failed_tries) = (Instant::now(), findings.races.failed_tries);
@@ -238,6 +242,7 @@ fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> 
         footprint: has_footprint.then(|| footprints.of(stage)).flatten(),
         journal: runs.journal.finish().filter(|_| may_continue),
         generated: (!first.generated.messages.is_empty()).then(|| first.clone()),
+        first_finding,
     };
     Ok((hunt, searched))
 }

@@ -66,6 +66,8 @@ pub(super) struct Log {
     pub trouble: RefCell<Option<Trouble>>,
     /// Runs without detection that a limit stopped.
     pub stopped_runs: Cell<u32>,
+    /// When the first real finding of a suite's test was proven.
+    pub first_proof: Cell<Option<Instant>>,
 }
 
 impl<'a> Subject<'a> {
@@ -179,10 +181,16 @@ impl<'a> Subject<'a> {
         };
         let mut findings = (findings.into_iter())
             .filter(|finding| is_reported(finding.borrow()))
-            .inspect(|finding| note_if_known(finding.borrow()));
+            .inspect(|finding| note_if_known(finding.borrow()))
+            .inspect(|finding| self.note_if_first(finding.borrow()));
         self.collector.proven(&mut findings, &self.progress);
-        if !RefCell::borrow(&self.known).is_empty() {
-            findings.for_each(drop);
+        let awaits_first = || self.deadlines.is_in_suite && self.log.first_proof.get().is_none();
+        while (awaits_first() || !RefCell::borrow(&self.known).is_empty()) && findings.next().is_some() {}
+    }
+
+    fn note_if_first(&self, finding: &Finding) {
+        if finding.verdict >= Verdict::Real {
+            self.log.first_proof.update(|first| first.or(Some(Instant::now())));
         }
     }
 

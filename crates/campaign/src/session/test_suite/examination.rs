@@ -16,7 +16,7 @@ use deadheat_report::notice::BaselineNotice;
 use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, RunRecord, cause};
 use std::ops::RangeInclusive;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The record of a program whose only schedule has run and passed.
 pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
@@ -173,8 +173,16 @@ impl Examination {
         if let Some(early) = &self.hunt {
             self.result
                 .set_findings(ids(early, options, Verdict::Real..=Verdict::Harmful));
+            self.note_first_finding(begun.elapsed(), 1);
         }
         self.result.seconds += begun.elapsed().as_secs_f64();
+    }
+
+    /// Records when a finding was proven, unless an earlier one is recorded. `elapsed` is the time of the current step.
+    fn note_first_finding(&mut self, elapsed: Duration, schedules: u32) {
+        let result = &mut self.result;
+        (result.first_finding_seconds).get_or_insert(result.seconds + elapsed.as_secs_f64());
+        result.first_finding_schedules.get_or_insert(schedules);
     }
 
     fn conclude_single_threaded(&mut self, first: &mut FirstRun, test: &Test, options: &Options, common: Common<'_>) {
@@ -280,6 +288,9 @@ impl Examination {
             suite: Some(suite),
         };
         let result = generated::hunt(test.program.clone(), &own, &Collector::new(&own), given);
+        if let Some((proven, schedules)) = result.as_ref().ok().and_then(|(_, searched)| searched.first_finding) {
+            self.note_first_finding(proven - begun, schedules);
+        }
         self.result.seconds += begun.elapsed().as_secs_f64();
         self.result.runs += result.as_ref().map_or(0, |(hunt, _)| hunt.report.stats.runs);
         match result {
