@@ -6,7 +6,7 @@
 //! `cargo xtask bench explore` the exploration of inputs with AFL++.
 
 mod against;
-mod differential;
+mod corpus;
 mod explore;
 mod kernel;
 mod measure;
@@ -51,9 +51,9 @@ pub fn run(arguments: &[String]) -> Outcome {
         return verdict::run(arguments);
     }
     if let [name, arguments @ ..] = arguments
-        && name == differential::NAME
+        && name == corpus::NAME
     {
-        return differential::run(arguments);
+        return corpus::run(arguments);
     }
     if let [flag, program] = arguments
         && flag == starts::FLAG

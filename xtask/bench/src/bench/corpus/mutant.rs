@@ -1,0 +1,131 @@
+//! A mutant is a set of insertions into one source file, which take effect only if its number is chosen at run time.
+//!
+//! So one build holds all mutants of a project (mutant schemata: Untch, Offutt and Harrold, ISSTA 1993). No insertion has a line
+//! break, so every line keeps its number.
+
+use std::cmp::Reverse;
+use std::fmt;
+use std::ops::Range;
+
+/// A kind of fault. benches/README.md has an example of each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operator {
+    /// The mutex is unlocked and locked between a wait and the test of its condition.
+    Gap,
+    /// A broadcast wakes one waiter.
+    One,
+    /// A notification is left out.
+    Drop,
+    /// A read-modify-write operation becomes a load and a store.
+    Rmw,
+    /// The mutex is unlocked and locked between a test and the action that depends on it.
+    Split,
+    /// The condition is not tested again after a wait.
+    Once,
+    /// A lock and its unlock are left out.
+    NoLock,
+    /// An atomic operation becomes relaxed, or a fence is left out.
+    Order,
+    /// A join is left out.
+    Join,
+    /// Two nested locks are taken in the opposite order.
+    Swap,
+    /// A store moves past its notification or unlock.
+    Late,
+}
+
+impl fmt::Display for Operator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{self:?}").to_lowercase())
+    }
+}
+
+/// Text to insert before and after a piece of the source. [`ID`] in it stands for the mutant's number.
+#[derive(Clone, Debug)]
+pub struct Wrap {
+    pub range: Range<usize>,
+    pub before: String,
+    pub after: String,
+}
+
+/// The placeholder for a mutant's number.
+pub const ID: &str = "@ID";
+
+/// One fault at one place.
+#[derive(Clone, Debug)]
+pub struct Mutant {
+    pub operator: Operator,
+    /// The path below the project's directory.
+    pub file: String,
+    pub line: usize,
+    pub column: usize,
+    pub wraps: Vec<Wrap>,
+}
+
+impl Mutant {
+    /// The name by which labels refer to the mutant, such as `gap:src/pool.c:83:9`.
+    pub fn name(&self) -> String {
+        format!("{}:{}:{}:{}", self.operator, self.file, self.line, self.column)
+    }
+
+    /// Whether the mutant inserts text into this line of its file's `source`.
+    pub fn changes_line(&self, source: &str, line: usize) -> bool {
+        let line_at = |offset: usize| source[..offset].matches('\n').count() + 1;
+        let ends = |wrap: &Wrap| [line_at(wrap.range.start), line_at(wrap.range.end)];
+        self.wraps.iter().flat_map(ends).any(|changed| changed == line)
+    }
+}
+
+/// The operator in a mutant's name.
+pub fn operator_of(name: &str) -> &str {
+    name.split(':').next().unwrap_or_default()
+}
+
+/// The source with these numbered mutants. Their wraps must nest.
+pub fn apply<'a>(source: &str, mutants: impl IntoIterator<Item = (usize, &'a Mutant)>) -> String {
+    let mut wraps: Vec<(usize, &Wrap)> = Vec::new();
+    for (number, mutant) in mutants {
+        wraps.extend(mutant.wraps.iter().map(|wrap| (number, wrap)));
+    }
+    wraps.sort_by_key(|(_, wrap)| (wrap.range.start, Reverse(wrap.range.end)));
+    // At one offset, inner wraps end first, then outer ones, and then the next ones begin.
+    let mut insertions = Vec::new();
+    for (rank, (number, wrap)) in (1isize..).zip(wraps) {
+        insertions.push((wrap.range.start, rank, wrap.before.replace(ID, &number.to_string())));
+        insertions.push((wrap.range.end, -rank, wrap.after.replace(ID, &number.to_string())));
+    }
+    insertions.sort();
+    let (mut text, mut copied) = (String::new(), 0);
+    for (offset, _, insertion) in insertions {
+        text.extend([&source[copied..offset], &insertion]);
+        copied = offset;
+    }
+    text + &source[copied..]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wraps_nest_and_carry_their_numbers() {
+        let mutant = |range, before: &str, after: &str| Mutant {
+            operator: Operator::Drop,
+            file: "a.c".into(),
+            line: 1,
+            column: 1,
+            wraps: vec![Wrap {
+                range,
+                before: format!("{before}{ID}"),
+                after: after.into(),
+            }],
+        };
+        let mutants = [
+            mutant(0..1, "(", ")"),
+            mutant(0..2, "{", "}"),
+            mutant(0..2, "[", "]"),
+            mutant(2..3, "<", ">"),
+        ];
+        assert_eq!(apply("abc\n", (1..).zip(&mutants)), "{2[3(1a)b]}<4c>\n");
+    }
+}

@@ -1,0 +1,240 @@
+//! Repeats a test until it fails or has used a given CPU time. That is how the peers search.
+//!
+//! A run that hangs is charged as an ordinary run, so no peer pays for a test runner's timeout.
+
+use std::fs;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, anyhow};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open};
+use serde::{Deserialize, Serialize};
+use wait4::Wait4;
+
+use super::build::Launch;
+
+/// A run hangs if it takes this many times as long as the unmutated test, and one of the two margins more.
+const HANG_FACTOR: f64 = 20.0;
+const HANG_WALL_MARGIN: f64 = 3.0;
+const HANG_CPU_MARGIN: f64 = 1.0;
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
+/// The most runs of a sleeping test that overlap.
+const MAX_OVERLAP: f64 = 48.0;
+
+/// The seconds of one run of the unmutated test.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Pace {
+    pub wall: f64,
+    pub cpu: f64,
+}
+
+impl Pace {
+    /// The limits of a test that has not been measured.
+    const UNKNOWN: Pace = Pace { wall: 0.5, cpu: 0.5 };
+
+    /// The shortest wall time of three runs, and their median CPU time.
+    pub fn measure(launch: &Launch) -> Result<Pace> {
+        let (mut wall, mut cpus) = (f64::MAX, [0.0; 3]);
+        for cpu in &mut cpus {
+            let start = Instant::now();
+            *cpu = run(launch, Pace::UNKNOWN, &|| false)?.cpu;
+            wall = wall.min(start.elapsed().as_secs_f64());
+        }
+        cpus.sort_by(f64::total_cmp);
+        Ok(Pace {
+            wall: rounded(wall),
+            cpu: rounded(cpus[1]),
+        })
+    }
+}
+
+/// Seconds with the precision that labels keep.
+pub fn rounded(seconds: f64) -> f64 {
+    (seconds * 1e4).ceil() / 1e4
+}
+
+/// What a series of runs has shown.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Series {
+    pub runs: u32,
+    pub failures: u32,
+    /// The CPU seconds of all its runs.
+    pub cpu: f64,
+}
+
+/// Runs a test until the series `is_finished`. After the first run, as many runs overlap as fill one core.
+pub fn repeat(launch: &Launch, pace: Pace, is_finished: impl Fn(Series) -> bool + Sync) -> Result<Series> {
+    let series = Mutex::new(Series::default());
+    let current = || series.lock().expect("no thread panics with the lock");
+    let is_over = || is_finished(*current());
+    let run_once = || -> Result<()> {
+        let run = run(launch, pace, &is_over)?;
+        let mut series = current();
+        if !is_finished(*series) {
+            series.runs += 1;
+            series.failures += u32::from(run.has_failed);
+            series.cpu += run.cpu;
+        }
+        Ok(())
+    };
+    let lane = || -> Result<()> {
+        while !is_over() {
+            run_once()?;
+        }
+        Ok(())
+    };
+    run_once()?;
+    std::thread::scope(|scope| {
+        let width = (pace.wall / pace.cpu).clamp(1.0, MAX_OVERLAP) as usize;
+        let lanes: Vec<_> = (0..width).map(|_| scope.spawn(lane)).collect();
+        lanes
+            .into_iter()
+            .try_for_each(|lane| lane.join().map_err(|_| anyhow!("a thread has panicked"))?)
+    })?;
+    Ok(*current())
+}
+
+/// One run that has ended or was killed.
+pub struct Run {
+    pub has_failed: bool,
+    pub cpu: f64,
+}
+
+/// Runs a test once, in a directory of its own, with nothing of this process's environment.
+pub fn run(launch: &Launch, pace: Pace, is_unwanted: &dyn Fn() -> bool) -> Result<Run> {
+    let directory = tempfile::tempdir_in("/dev/shm")?;
+    let mut command = Command::new(&launch.command[0]);
+    command.args(&launch.command[1..]).env_clear().envs(&launch.environment);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let child = command.current_dir(&directory).process_group(0).spawn()?;
+    let has_ended = await_end(
+        &child,
+        pace,
+        launch.environment.contains_key("TSAN_OPTIONS"),
+        is_unwanted,
+    );
+    // The group also holds whatever the test has started and left behind.
+    let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
+    let end = child.wait4()?;
+    let cpu = (end.rusage.utime + end.rusage.stime).as_secs_f64();
+    Ok(Run {
+        has_failed: !end.status.success(),
+        cpu: if has_ended? { cpu } else { pace.cpu },
+    })
+}
+
+/// Waits for a process to end. Returns false if it hangs or is no longer wanted.
+fn await_end(child: &Child, pace: Pace, has_tsan: bool, is_unwanted: &dyn Fn() -> bool) -> Result<bool> {
+    let (start, process) = (Instant::now(), pidfd_open(Pid::from_child(child), PidfdFlags::empty())?);
+    let (directory, interval) = (
+        Path::new("/proc").join(child.id().to_string()),
+        Timespec::try_from(POLL_INTERVAL)?,
+    );
+    let mut blocked_before = None;
+    while poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&interval))? == 0 {
+        let wall = start.elapsed().as_secs_f64();
+        let is_late = wall > 2.0 * pace.wall;
+        let blocked = is_late.then(|| blocked_threads(&directory, has_tsan)).flatten();
+        let spins = is_late && cpu_seconds(&directory).unwrap_or(0.0) > HANG_FACTOR * pace.cpu + HANG_CPU_MARGIN;
+        let is_deadlocked = blocked.is_some() && blocked == blocked_before;
+        if is_deadlocked || spins || wall > HANG_FACTOR * pace.wall + HANG_WALL_MARGIN || is_unwanted() {
+            return Ok(false);
+        }
+        blocked_before = blocked;
+    }
+    Ok(true)
+}
+
+fn cpu_seconds(process: &Path) -> Option<f64> {
+    let stat = fs::read_to_string(process.join("stat")).ok()?;
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    Some(times.filter_map(|ticks| ticks.parse::<f64>().ok()).sum::<f64>() / 100.0)
+}
+
+/// The scheduler's statistics of each thread, if all wait without a timeout. If two samples are equal, no thread ran in between.
+/// ThreadSanitizer has one thread of its own, which sleeps in a loop.
+fn blocked_threads(process: &Path, has_tsan: bool) -> Option<Vec<String>> {
+    let (mut statistics, mut may_sleep) = (Vec::new(), has_tsan);
+    for thread in fs::read_dir(process.join("task")).ok()? {
+        let thread = thread.ok()?.path();
+        match Blocked::of(&fs::read_to_string(thread.join("syscall")).ok()?) {
+            Blocked::Forever => statistics.push(fs::read_to_string(thread.join("schedstat")).ok()?),
+            Blocked::Asleep if may_sleep => may_sleep = false,
+            Blocked::Asleep | Blocked::No => return None,
+        }
+    }
+    Some(statistics)
+}
+
+/// How a thread waits.
+#[derive(Debug, PartialEq, Eq)]
+enum Blocked {
+    /// Only another thread can wake it.
+    Forever,
+    Asleep,
+    No,
+}
+
+impl Blocked {
+    /// Reads a line of `/proc/PID/task/TID/syscall` on x86-64: the call's number and its arguments.
+    fn of(line: &str) -> Blocked {
+        let is_infinite = |timeout: &str| timeout.ends_with("ffffffff");
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            // futex; pause and rt_sigsuspend
+            ["202", _, _, _, "0x0", ..] | ["34" | "130", ..] => Blocked::Forever,
+            // epoll_wait and epoll_pwait; poll
+            ["232" | "281", _, _, _, timeout, ..] | ["7", _, _, timeout, ..] if is_infinite(timeout) => {
+                Blocked::Forever
+            }
+            // nanosleep and clock_nanosleep
+            ["35" | "230", ..] => Blocked::Asleep,
+            _ => Blocked::No,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_wait_without_a_timeout_lasts_forever() {
+        let lines = [
+            (
+                "202 0x5591 0x189 0x0 0x0 0x0 0xffffffff 0x7ffc 0x7f3a",
+                Blocked::Forever,
+            ),
+            (
+                "202 0x5591 0x189 0x0 0x7ffc10 0x0 0xffffffff 0x7ffc 0x7f3a",
+                Blocked::No,
+            ),
+            (
+                "281 0x3 0x7ffc 0x400 0xffffffff 0x0 0x8 0x7ffc 0x7f3a",
+                Blocked::Forever,
+            ),
+            ("281 0x3 0x7ffc 0x400 0x64 0x0 0x8 0x7ffc 0x7f3a", Blocked::No),
+            ("230 0x0 0x0 0x7ffc 0x0 0x0 0x0 0x7ffc 0x7f3a", Blocked::Asleep),
+            ("running", Blocked::No),
+        ];
+        for (line, expected) in lines {
+            assert_eq!(Blocked::of(line), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_series_counts_runs_and_failures_until_it_is_finished() {
+        for (script, failures) in [("exit 0", 0), ("exit 66", 4), ("kill -SEGV $$", 4)] {
+            let launch = Launch {
+                command: ["/bin/sh", "-c", script].map(String::from).into(),
+                environment: Default::default(),
+            };
+            let overlapping = Pace { wall: 30.0, cpu: 10.0 };
+            let series = repeat(&launch, overlapping, |series| series.runs == 4).unwrap();
+            assert_eq!((series.runs, series.failures), (4, failures), "{script}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Finds the places of a source file at which an operator applies.
+//!
+//! The rules see syntax and names, and no types. So some mutants do not compile, and the build removes those. Others are never
+//! reached or change nothing, and the labelling removes those.
+
+mod c;
+mod rust;
+
+use std::ops::Range;
+
+use anyhow::{Context, Result};
+use tree_sitter::{Node, Parser};
+
+use super::mutant::{Mutant, Operator, Wrap};
+use super::project::{Language, Project};
+
+/// The mutants of one file of a project, in the order of the source.
+pub fn mutants(project: &Project, file: &str, source: &str) -> Result<Vec<Mutant>> {
+    let mut parser = Parser::new();
+    parser.set_language(&match project.language {
+        Language::C => tree_sitter_c::LANGUAGE.into(),
+        Language::Cxx => tree_sitter_cpp::LANGUAGE.into(),
+        Language::Rust => tree_sitter_rust::LANGUAGE.into(),
+    })?;
+    let tree = parser.parse(source, None).context("the parser has stopped")?;
+    let mut file = File {
+        name: file,
+        source,
+        mutants: Vec::new(),
+    };
+    match project.language {
+        Language::Rust => rust::visit(&mut file, tree.root_node()),
+        Language::C | Language::Cxx => c::visit(&mut file, project, tree.root_node()),
+    }
+    Ok(file.mutants)
+}
+
+/// A source file, and the mutants that were found in it so far.
+struct File<'a> {
+    name: &'a str,
+    source: &'a str,
+    mutants: Vec<Mutant>,
+}
+
+impl<'a> File<'a> {
+    fn text(&self, node: Node<'_>) -> &'a str {
+        &self.source[node.byte_range()]
+    }
+
+    /// The text of a node on one line, without its comments.
+    fn copy(&self, node: Node<'_>) -> String {
+        let (mut text, mut copied) = (String::new(), node.start_byte());
+        for comment in descendants(node).into_iter().filter(|part| is_comment(*part)) {
+            text.extend([&self.source[copied..comment.start_byte()], " "]);
+            copied = comment.end_byte();
+        }
+        (text + &self.source[copied..node.end_byte()]).replace(['\n', '\r'], " ")
+    }
+
+    /// Adds a mutant that is named after the position of `at`.
+    fn add(&mut self, operator: Operator, at: Node<'_>, wraps: impl IntoIterator<Item = Wrap>) {
+        self.mutants.push(Mutant {
+            operator,
+            file: self.name.to_owned(),
+            line: at.start_position().row + 1,
+            column: at.start_position().column + 1,
+            wraps: wraps.into_iter().collect(),
+        });
+    }
+}
+
+/// A call of a function or a method.
+struct Call<'t> {
+    node: Node<'t>,
+    /// The last identifier of the callee.
+    name: Node<'t>,
+    /// The object of a method.
+    receiver: Option<Node<'t>>,
+    arguments: Vec<Node<'t>>,
+}
+
+impl<'t> Call<'t> {
+    /// The call that a node is. The three grammars name its parts almost alike.
+    fn of(node: Node<'t>) -> Option<Call<'t>> {
+        let callee = (node.kind() == "call_expression").then(|| node.child_by_field_name("function"))??;
+        let part = |fields: [&str; 2]| fields.into_iter().find_map(|field| callee.child_by_field_name(field));
+        Some(Call {
+            node,
+            name: part(["field", "name"]).unwrap_or(callee),
+            receiver: part(["argument", "value"]).filter(|_| callee.kind() == "field_expression"),
+            arguments: children(node.child_by_field_name("arguments")?),
+        })
+    }
+
+    /// The calls in a node, outer ones first.
+    fn all_in(node: Node<'t>) -> impl Iterator<Item = Call<'t>> {
+        descendants(node).into_iter().filter_map(Call::of)
+    }
+
+    /// A copy of the call with another name for its callee.
+    fn renamed(&self, file: &File<'_>, name: &str) -> String {
+        let before = &file.source[self.node.start_byte()..self.name.start_byte()];
+        let arguments: Vec<String> = self.arguments.iter().map(|argument| file.copy(*argument)).collect();
+        format!("{}{name}({})", before.replace(['\n', '\r'], " "), arguments.join(", "))
+    }
+}
+
+fn wrap(range: Range<usize>, before: impl Into<String>, after: impl Into<String>) -> Wrap {
+    Wrap {
+        range,
+        before: before.into(),
+        after: after.into(),
+    }
+}
+
+fn is_comment(node: Node<'_>) -> bool {
+    matches!(node.kind(), "comment" | "line_comment" | "block_comment")
+}
+
+/// The named children of a node, without comments.
+fn children(node: Node<'_>) -> Vec<Node<'_>> {
+    let mut cursor = node.walk();
+    let named = node.named_children(&mut cursor);
+    named.filter(|child| !is_comment(*child)).collect()
+}
+
+/// A node and all named nodes below it, parents first.
+fn descendants(node: Node<'_>) -> Vec<Node<'_>> {
+    let mut cursor = node.walk();
+    let below = node.named_children(&mut cursor).flat_map(descendants);
+    [node].into_iter().chain(below).collect()
+}
+
+/// The nodes above a node, innermost first.
+fn ancestors(node: Node<'_>) -> impl Iterator<Item = Node<'_>> {
+    std::iter::successors(node.parent(), Node::parent)
+}

@@ -1,0 +1,120 @@
+//! Downloads the packages of the corpus, and ThreadSanitizer 23, into the cache.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Mutex;
+
+use anyhow::{Context, Result, ensure};
+
+use super::project::Source;
+
+const DEBIAN: &str =
+    "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main\n";
+const TSAN_23: &str = "compiler-rt23_linux-64=23.1.3";
+
+/// The package managers lock their directories, so one download runs at a time.
+static DOWNLOAD: Mutex<()> = Mutex::new(());
+
+/// Runs a command and returns its standard output. The error has its standard error.
+pub fn run(command: &mut Command) -> Result<String> {
+    let output = command
+        .output()
+        .with_context(|| format!("{:?}", command.get_program()))?;
+    ensure!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// The files below a directory that match these patterns, relative to it. A pattern without a match is an error.
+pub fn matching(directory: &Path, patterns: &[String]) -> Result<Vec<String>> {
+    let mut files = Vec::new();
+    for pattern in patterns {
+        let (before, root) = (files.len(), glob::Pattern::escape(&directory.to_string_lossy()));
+        for path in glob::glob(&format!("{root}/{pattern}"))? {
+            files.push(path?.strip_prefix(directory)?.to_string_lossy().into_owned());
+        }
+        ensure!(files.len() > before, "no file matches {pattern}");
+    }
+    Ok(files)
+}
+
+/// Unpacks a package into an empty directory.
+pub fn unpack(source: &Source, cache: &Path, tree: &Path) -> Result<()> {
+    let _alone = DOWNLOAD.lock();
+    let downloads = cache.join("downloads");
+    fs::create_dir_all(&downloads)?;
+    let archive = match source {
+        Source::Debian(package) => debian_archive(package, &downloads)?,
+        Source::Crate(package) => crate_archive(package, &downloads)?,
+    };
+    run(Command::new("tar")
+        .args(["--strip-components=1", "-xf"])
+        .arg(archive)
+        .current_dir(tree))?;
+    Ok(())
+}
+
+/// Debian's own patches are left out, since an update of them would move the lines that name the mutants.
+fn debian_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
+    let find = || matching(downloads, &[format!("{package}.orig.tar.*z*")]).map(|files| downloads.join(&files[0]));
+    if let Ok(archive) = find() {
+        return Ok(archive);
+    }
+    let apt = |arguments: &[&str]| {
+        let places = [
+            ("Etc::SourceList", "sources.list"),
+            ("Etc::SourceParts", "none"),
+            ("State::Lists", "lists"),
+            ("Cache", ""),
+        ];
+        let options = places.map(|(option, file)| format!("-oDir::{option}={}", downloads.join(file).display()));
+        run(Command::new("apt-get")
+            .arg("-qq")
+            .args(options)
+            .args(arguments)
+            .current_dir(downloads))
+    };
+    fs::create_dir_all(downloads.join("lists/partial"))?;
+    fs::write(downloads.join("sources.list"), DEBIAN)?;
+    apt(&["update"])?;
+    let (name, _) = package
+        .split_once('_')
+        .context("a package of Debian is named as NAME_VERSION")?;
+    apt(&["source", "--download-only", "--only-source", name])?;
+    find().with_context(|| format!("Debian 13 has another version than {package}"))
+}
+
+fn crate_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
+    // Outside the repository, cargo asks the registry and not the workspace.
+    run(Command::new("cargo")
+        .args(["info", package])
+        .current_dir(std::env::temp_dir()))?;
+    let default = || Some(std::env::home_dir()?.join(".cargo"));
+    let home = std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(default);
+    let home = home.unwrap_or_else(|| downloads.to_owned());
+    let pattern = format!("registry/cache/*/{}.crate", package.replace('@', "-"));
+    Ok(home.join(&matching(&home, &[pattern])?[0]))
+}
+
+/// A resource directory for clang that has the runtime of ThreadSanitizer 23, from conda-forge.
+pub fn tsan_23(cache: &Path) -> Result<PathBuf> {
+    let _alone = DOWNLOAD.lock();
+    let (prefix, resources) = (cache.join("tsan23"), cache.join("tsan23/lib/clang/23"));
+    if !resources.exists() {
+        let options = [
+            "create",
+            "--quiet",
+            "--yes",
+            "--no-deps",
+            "--channel",
+            "conda-forge",
+            TSAN_23,
+        ];
+        run(Command::new("micromamba").args(options).arg("--prefix").arg(prefix))?;
+    }
+    Ok(resources)
+}
