@@ -1,74 +1,87 @@
 //! `cargo xtask bench corpus`: scores deadheat beside its peers on mutants of real projects. benches/README.md has the method.
 
+mod ablation;
 mod build;
+mod curve;
+mod floor;
 mod labelling;
 mod labels;
 mod mutant;
 mod peer;
 mod project;
 mod repeat;
+mod report;
 mod rewrite;
+mod score;
 mod source;
 mod suite;
 
-use std::path::PathBuf;
-
 use anyhow::{Context, Result, ensure};
+use clap::builder::PossibleValuesParser;
 use clap::{Parser, Subcommand};
+use deadheat_planner::ablation::Rule;
 use rayon::prelude::*;
 
-use crate::{Outcome, layout};
-use build::{Build, Workspace};
+use crate::Outcome;
+use build::{Build, Places, Workspace};
 use labelling::Labelling;
 use labels::Rejection;
-use project::Project;
+use project::{Half, Project};
+use score::Selection;
+use suite::Effort;
 
 /// The word after `bench`.
 pub const NAME: &str = "corpus";
 
 /// Scores deadheat beside native repeats and ThreadSanitizer, on mutants of real projects.
 #[derive(Parser)]
-#[command(name = "cargo xtask bench corpus")]
+#[command(bin_name = "cargo xtask bench corpus")]
 struct Arguments {
     #[command(subcommand)]
-    step: Step,
-    #[command(flatten)]
-    places: Places,
-    /// Only these projects
+    step: Option<Step>,
+    /// The half to score. The check half is scored only for figures that are published
+    #[arg(long, default_value = "tuning")]
+    half: Half,
+    /// The efforts to score
+    #[arg(long, value_delimiter = ',', default_value = "quick,default,thorough")]
+    efforts: Vec<Effort>,
+    /// deadheat's seeds
+    #[arg(long, value_delimiter = ',', default_value = "1,2,3")]
+    seeds: Vec<u64>,
+    /// Use a seeded sample of this many bugs
+    #[arg(long, global = true, value_name = "BUGS", num_args = 0..=1, default_missing_value = "24")]
+    sample: Option<usize>,
+    /// Use only these projects
     #[arg(long, global = true, value_delimiter = ',', value_name = "A,B")]
     projects: Vec<String>,
-}
-
-/// The directories that a measurement uses.
-#[derive(clap::Args)]
-struct Places {
-    /// The installation to measure
-    #[arg(long, global = true, value_name = "DIR", default_value_os_t = layout::dist())]
-    dist: PathBuf,
-    /// Sources, builds and reports
-    #[arg(long, global = true, value_name = "DIR", default_value_os_t = layout::target().join(NAME))]
-    cache: PathBuf,
+    #[command(flatten)]
+    places: Places,
 }
 
 #[derive(Subcommand)]
 enum Step {
-    /// Build the projects for native runs, and print the time of each unmutated test
-    Build,
+    /// Turn off one rule of the search at a time, on the tuning half
+    Ablation {
+        /// The rules; all by default
+        #[arg(value_parser = PossibleValuesParser::new(Rule::ALL.map(|(_, name)| name)))]
+        rules: Vec<String>,
+        /// deadheat's seed
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+    },
+    /// Build the projects without instrumentation, and run each unmutated test once
+    Try,
     /// Examine new tests and mutants, and add the bugs among them to the labels
     Label {
         /// The candidates of each project, those of earlier calls included
-        #[arg(long, default_value_t = 70)]
+        #[arg(long, default_value_t = 100)]
         candidates: usize,
-        /// Hunt the mutants that have survived so far with today's deadheat
+        /// First hunt the mutants that have survived so far with today's deadheat
         #[arg(long)]
         survivors: bool,
     },
     /// Make the trials of the peers that the labels lack
-    Peers {
-        /// The trials of each peer for each bug
-        #[arg(long, default_value_t = labelling::TRIALS)]
-        trials: usize,
-    },
+    Peers,
 }
 
 /// Parses the arguments and does one step.
@@ -77,70 +90,88 @@ pub fn run(arguments: &[String]) -> Outcome {
     Ok(execute(arguments).map_err(|error| format!("{error:#}"))?)
 }
 
-fn execute(arguments: Arguments) -> Result<()> {
-    let places = Places {
-        dist: std::path::absolute(arguments.places.dist)?,
-        cache: std::path::absolute(arguments.places.cache)?,
-    };
-    let mut projects = project::load_all()?;
-    for name in &arguments.projects {
-        ensure!(
-            projects.iter().any(|project| project.name == *name),
-            "there is no project `{name}`"
-        );
-    }
-    projects.retain(|project| arguments.projects.is_empty() || arguments.projects.contains(&project.name));
+fn execute(mut arguments: Arguments) -> Result<()> {
+    let (places, projects) = (arguments.places.absolute()?, arguments.selected_projects()?);
     match arguments.step {
-        Step::Build => for_each(&projects, |project| {
-            print_paces(&Workspace::open(project, &places, &[Build::Native])?)
-        }),
-        Step::Label { candidates, survivors } => for_each(&projects, |project| {
-            let workspace = Workspace::open(
-                project,
-                &places,
-                &[Build::Native, Build::Tsan22, Build::Tsan23, Build::Deadheat],
-            )?;
-            let labelling = Labelling::new(&workspace, &places)?;
-            if survivors {
-                labelling.hunt_survivors(Rejection::Survives)?;
-            }
-            labelling.label(candidates)?;
-            let labels = labelling.labels();
-            println!(
-                "{}: {} bugs, {} other candidates",
-                project.name,
-                labels.bugs().count(),
-                labels.rejected.len()
+        None => {
+            arguments.efforts.sort();
+            let selection = Selection::new(&projects, &places, arguments.sample)?;
+            print!(
+                "{}",
+                report::report(&selection, arguments.half, &arguments.efforts, &arguments.seeds)?
             );
-            Ok(())
-        }),
-        Step::Peers { trials } => for_each(&projects, |project| {
-            let workspace = Workspace::open(project, &places, &[Build::Native, Build::Tsan22, Build::Tsan23])?;
-            Labelling::new(&workspace, &places)?.run_peers(trials)
-        }),
+        }
+        Some(Step::Ablation { mut rules, seed }) => {
+            if rules.is_empty() {
+                rules.extend(Rule::ALL.map(|(_, name)| name.to_owned()));
+            }
+            let selection = Selection::new(&projects, &places, arguments.sample)?;
+            print!("{}", ablation::report(&selection, &rules, seed)?);
+        }
+        Some(Step::Try) => Workspace::open_all(&projects, &places, &[Build::Native])?
+            .iter()
+            .try_for_each(try_tests)?,
+        Some(Step::Label { candidates, survivors }) => {
+            let builds = [Build::Native, Build::Tsan22, Build::Tsan23, Build::Deadheat];
+            label_each(&Workspace::open_all(&projects, &places, &builds)?, |labelling| {
+                if survivors {
+                    labelling.hunt_survivors(Rejection::Survives)?;
+                }
+                labelling.label(candidates)
+            })?;
+        }
+        Some(Step::Peers) => {
+            let builds = [Build::Native, Build::Tsan22, Build::Tsan23];
+            label_each(&Workspace::open_all(&projects, &places, &builds)?, |labelling| {
+                labelling.run_peers()
+            })?;
+        }
     }
-}
-
-/// Does a step for each project, and goes on after an error.
-fn for_each(projects: &[Project], step: impl Fn(&Project) -> Result<()> + Sync) -> Result<()> {
-    let results = projects
-        .iter()
-        .par_bridge()
-        .map(|project| step(project).context(project.name.clone()));
-    let errors = results
-        .filter_map(Result::err)
-        .inspect(|error| eprintln!("{error:#}"))
-        .count();
-    ensure!(errors == 0, "{errors} projects have failed");
     Ok(())
 }
 
-/// Helps to choose the tests of a recipe.
-fn print_paces(workspace: &Workspace<'_>) -> Result<()> {
+impl Arguments {
+    /// Scores and ablations use the projects of one half, and the other steps those of both.
+    fn selected_projects(&self) -> Result<Vec<Project>> {
+        let mut projects = project::load_all()?;
+        match self.step {
+            None => projects.retain(|project| project.half == self.half),
+            Some(Step::Ablation { .. }) => projects.retain(|project| project.half == Half::Tuning),
+            Some(_) => {}
+        }
+        let names = Vec::from_iter(projects.iter().map(|project| project.name.as_str()));
+        for name in &self.projects {
+            ensure!(
+                names.contains(&name.as_str()),
+                "`{name}` is none of {}",
+                names.join(", ")
+            );
+        }
+        projects.retain(|project| self.projects.is_empty() || self.projects.contains(&project.name));
+        Ok(projects)
+    }
+}
+
+/// Does a step of the labelling for each project, and prints how many bugs it has then.
+fn label_each(workspaces: &[Workspace<'_>], step: impl Fn(&Labelling<'_>) -> Result<()> + Sync) -> Result<()> {
+    workspaces.iter().par_bridge().try_for_each(|workspace| {
+        let (name, labelling) = (&workspace.project.name, Labelling::new(workspace)?);
+        step(&labelling).context(name.clone())?;
+        let labels = labelling.labels();
+        println!(
+            "{name}: {} bugs, {} other candidates",
+            labels.bugs().count(),
+            labels.rejected.len()
+        );
+        Ok(())
+    })
+}
+
+/// Prints whether each test passes, and its time. That helps to choose the tests of a recipe.
+fn try_tests(workspace: &Workspace<'_>) -> Result<()> {
     for test in &workspace.project.tests {
-        let launch = workspace.launch(Build::Native, test, None)?;
-        let start = std::time::Instant::now();
-        let run = repeat::run(&launch, repeat::Pace { wall: 0.0, cpu: 0.0 }, &|| false)?;
+        let (launch, start) = (workspace.launch(Build::Native, test, None)?, std::time::Instant::now());
+        let run = repeat::run(&launch, repeat::Pace::UNKNOWN, &|| false)?;
         let (name, wall) = (&workspace.project.name, start.elapsed().as_secs_f64());
         let end = if run.has_failed { "FAILS" } else { "passes" };
         println!("{name}: {test}: {end} after {wall:.3} s, {:.3} CPU s", run.cpu);

@@ -12,13 +12,35 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
+use rayon::prelude::*;
 use regex_lite::Regex;
 
 use super::mutant::{self, Mutant};
 use super::project::{self, Language, Project};
-use super::{Places, rewrite, source};
-use crate::layout::part;
+use super::{rewrite, source};
+use crate::layout::{self, part};
 use crate::real::sources::lacking;
+
+/// The directories that a measurement uses.
+#[derive(clap::Args)]
+pub struct Places {
+    /// The installation to measure
+    #[arg(long, global = true, value_name = "DIR", default_value_os_t = layout::dist())]
+    pub dist: PathBuf,
+    /// Sources, builds and reports
+    #[arg(long, global = true, value_name = "DIR", default_value_os_t = layout::target().join("corpus"))]
+    pub cache: PathBuf,
+}
+
+impl Places {
+    /// The same directories, for commands that run elsewhere.
+    pub fn absolute(&self) -> Result<Places> {
+        Ok(Places {
+            dist: std::path::absolute(&self.dist)?,
+            cache: std::path::absolute(&self.cache)?,
+        })
+    }
+}
 
 /// The instrumentation of a build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +72,7 @@ type Compiled = Result<(), String>;
 /// The prepared sources of one project.
 pub struct Workspace<'a> {
     pub project: &'a Project,
-    places: &'a Places,
+    pub places: &'a Places,
     directory: PathBuf,
     /// The text of each mutated file before the rewriting.
     originals: BTreeMap<String, String>,
@@ -59,10 +81,18 @@ pub struct Workspace<'a> {
 }
 
 impl<'a> Workspace<'a> {
-    /// Downloads the project if necessary, and makes these builds. Rust has no builds with ThreadSanitizer.
-    pub fn open(project: &'a Project, places: &'a Places, builds: &[Build]) -> Result<Workspace<'a>> {
-        let missing = lacking(&Vec::from_iter(project.needs.iter().map(String::as_str)));
+    /// Downloads the projects if necessary, and makes these builds. Rust has no builds with ThreadSanitizer.
+    pub fn open_all(projects: &'a [Project], places: &'a Places, builds: &[Build]) -> Result<Vec<Workspace<'a>>> {
+        let needs = projects.iter().flat_map(|project| &project.needs).map(String::as_str);
+        let missing = lacking(&Vec::from_iter(BTreeSet::from_iter(needs.chain(["cmake"]))));
         ensure!(missing.is_empty(), "run as root: apt-get install {}", missing.join(" "));
+        let open = |project| Workspace::open(project, places, builds).with_context(|| project.name.clone());
+        // Every build runs to its end, so that an error in one project does not waste those of the others.
+        let opened: Vec<_> = projects.par_iter().with_max_len(1).map(open).collect();
+        opened.into_iter().collect()
+    }
+
+    fn open(project: &'a Project, places: &'a Places, builds: &[Build]) -> Result<Workspace<'a>> {
         let mut workspace = Workspace {
             project,
             places,

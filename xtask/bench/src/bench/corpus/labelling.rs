@@ -12,13 +12,11 @@ use super::labels::{Candidate, Labels, Rejection, TestLabel, Tool};
 use super::mutant::operator_of;
 use super::peer::Peer;
 use super::repeat::{self, Pace, Series, repeat, rounded};
+use super::source;
 use super::suite::{self, Search};
-use super::{Places, source};
 
 /// The CPU seconds after which a peer's trial ends.
 pub const PEER_SECONDS: f64 = 2.0;
-/// The trials of each peer for each bug.
-pub const TRIALS: usize = 3;
 /// The runs in which ThreadSanitizer 23 lists the races of an unmutated test.
 pub const FLOOR_RUNS: u32 = 10;
 /// A mutant is trivial if this many native runs all fail.
@@ -33,16 +31,14 @@ const TESTS_PER_MUTANT: usize = 2;
 /// The labelling of one project.
 pub struct Labelling<'a> {
     workspace: &'a Workspace<'a>,
-    places: &'a Places,
     labels: Mutex<Labels>,
 }
 
 impl<'a> Labelling<'a> {
     /// Continues from the committed labels.
-    pub fn new(workspace: &'a Workspace<'a>, places: &'a Places) -> Result<Labelling<'a>> {
+    pub fn new(workspace: &'a Workspace<'a>) -> Result<Labelling<'a>> {
         Ok(Labelling {
             workspace,
-            places,
             labels: Mutex::new(Labels::load(workspace.project)?),
         })
     }
@@ -96,8 +92,10 @@ impl<'a> Labelling<'a> {
         let hunts = self.hunt(&launches.collect::<Result<Vec<_>>>()?)?;
         tests.into_iter().zip(hunts).par_bridge().try_for_each(|(test, hunt)| {
             let mut label = self.control(test)?;
-            let has_passed = matches!(hunt.status.as_str(), "clean" | "checked");
-            label.fails_under = label.fails_under.or((!has_passed).then_some(Tool::Deadheat));
+            // A test that deadheat cannot check gets mutants like any other, so that the score shows it.
+            label.fails_under = label
+                .fails_under
+                .or((!hunt.findings.is_empty()).then_some(Tool::Deadheat));
             self.record(|labels| drop(labels.tests.insert(test.clone(), label)))
         })
     }
@@ -182,7 +180,11 @@ impl<'a> Labelling<'a> {
 
     fn search_with_peers(&self, candidate: Candidate) -> Result<()> {
         for peer in self.labelling_peers() {
-            let launch = peer.launch(self.workspace, &candidate.test, Some(&candidate.mutant))?;
+            let mut launch = peer.launch(self.workspace, &candidate.test, Some(&candidate.mutant))?;
+            // An inversion of locks is only a prediction. It counts for a peer once some run has shown the deadlock.
+            if let Some(options) = launch.environment.get_mut("TSAN_OPTIONS") {
+                options.push_str(" detect_deadlocks=0");
+            }
             let only_sorts_out = peer == Peer::Native;
             // One failure could be the test's own, and too rare for the control to have met it. So a second is sought, for longer.
             let is_finished = |series: Series| match series.failures {
@@ -193,16 +195,21 @@ impl<'a> Labelling<'a> {
             };
             let series = repeat(&launch, self.pace(&candidate.test, peer), is_finished)?;
             if only_sorts_out && series.failures == series.runs {
-                return self.record(|labels| drop(labels.rejected.insert(candidate, Rejection::Trivial)));
+                return self.record(|labels| labels.reject(candidate, Rejection::Trivial));
             } else if series.failures > 1 {
                 return self.record(|labels| labels.add_bug(candidate, Tool::Peer(peer)));
             }
         }
-        self.record(|labels| drop(labels.rejected.insert(candidate, Rejection::SurvivesPeers)))
+        self.record(|labels| labels.reject(candidate, Rejection::SurvivesPeers))
     }
 
     fn hunt(&self, tests: &[Launch]) -> Result<Vec<suite::Hunt>> {
-        suite::hunt(self.places, &self.workspace.project.name, tests, Search::DEFAULT)
+        suite::hunt(
+            self.workspace.places,
+            &self.workspace.project.name,
+            tests,
+            Search::DEFAULT,
+        )
     }
 
     /// Hunts the candidates that have this rejection with deadheat.
@@ -230,20 +237,18 @@ impl<'a> Labelling<'a> {
             for (candidate, hunt) in survivors.iter().zip(&hunts) {
                 match hunt.has_finding_beyond(unmutated[&candidate.test]) {
                     true => labels.add_bug(candidate.clone(), Tool::Deadheat),
-                    false => drop(labels.rejected.insert(candidate.clone(), Rejection::Survives)),
+                    false => labels.reject(candidate.clone(), Rejection::Survives),
                 }
             }
         })
     }
 
     /// Makes the trials of the peers that the bugs still lack.
-    pub fn run_peers(&self, trials: usize) -> Result<()> {
+    pub fn run_peers(&self) -> Result<()> {
         let mut lacking = Vec::new();
         for bug in self.labels().bugs() {
-            for &peer in Peer::scored(self.workspace.project.language) {
-                let made = bug.trials.get(&peer).map_or(0, Vec::len);
-                lacking.extend((made..trials).map(|_| (bug.mutant.clone(), bug.test.clone(), peer)));
-            }
+            let peers = bug.lacking_trials(self.workspace.project.language);
+            lacking.extend(peers.map(|peer| (bug.mutant.clone(), bug.test.clone(), peer)));
         }
         lacking.into_iter().par_bridge().try_for_each(|(mutant, test, peer)| {
             let launch = peer.launch(self.workspace, &test, Some(&mutant))?;

@@ -11,8 +11,11 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use super::peer::Peer;
-use super::project::{self, Project};
+use super::project::{self, Language, Project};
 use super::repeat::Pace;
+
+/// The trials of each peer for each bug.
+pub const TRIALS: usize = 3;
 
 /// What the unmutated test does.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -47,6 +50,15 @@ pub struct Bug {
     pub shown_by: Tool,
     #[serde(default)]
     pub trials: BTreeMap<Peer, Vec<Trial>>,
+}
+
+impl Bug {
+    /// The peer of each trial that is still to be made.
+    pub fn lacking_trials(&self, language: Language) -> impl Iterator<Item = Peer> {
+        let made = |peer: &Peer| self.trials.get(peer).map_or(0, Vec::len);
+        let lacking = move |peer: &Peer| std::iter::repeat_n(*peer, TRIALS.saturating_sub(made(peer)));
+        Peer::scored(language).iter().flat_map(lacking)
+    }
 }
 
 /// A mutant in one test.
@@ -162,6 +174,11 @@ impl Labels {
             shown_by,
             trials: BTreeMap::new(),
         });
+    }
+
+    /// Records why a candidate is no bug.
+    pub fn reject(&mut self, candidate: Candidate, why: Rejection) {
+        self.rejected.insert(candidate, why);
     }
 
     /// Adds a peer's trial to a bug.

@@ -34,7 +34,7 @@ pub struct Pace {
 
 impl Pace {
     /// The limits of a test that has not been measured.
-    const UNKNOWN: Pace = Pace { wall: 0.5, cpu: 0.5 };
+    pub const UNKNOWN: Pace = Pace { wall: 0.5, cpu: 0.5 };
 
     /// The shortest wall time of three runs, and their median CPU time.
     pub fn measure(launch: &Launch) -> Result<Pace> {
@@ -66,7 +66,7 @@ pub struct Series {
     pub cpu: f64,
 }
 
-/// Runs a test until the series `is_finished`. After the first run, as many runs overlap as fill one core.
+/// Runs a test until the series `is_finished`. If the test mostly sleeps, the runs after the first overlap.
 pub fn repeat(launch: &Launch, pace: Pace, is_finished: impl Fn(Series) -> bool + Sync) -> Result<Series> {
     let series = Mutex::new(Series::default());
     let current = || series.lock().expect("no thread panics with the lock");
@@ -89,7 +89,8 @@ pub fn repeat(launch: &Launch, pace: Pace, is_finished: impl Fn(Series) -> bool 
     };
     run_once()?;
     std::thread::scope(|scope| {
-        let width = (pace.wall / pace.cpu).clamp(1.0, MAX_OVERLAP) as usize;
+        // Other work may have doubled the wall time of the pace.
+        let width = (pace.wall / pace.cpu / 2.0).clamp(1.0, MAX_OVERLAP) as usize;
         let lanes: Vec<_> = (0..width).map(|_| scope.spawn(lane)).collect();
         lanes
             .into_iter()

@@ -11,8 +11,7 @@ use deadheat_planner::ablation;
 use serde::Deserialize;
 use wait4::Wait4;
 
-use super::Places;
-use super::build::Launch;
+use super::build::{Launch, Places};
 use crate::layout::part;
 
 /// The search time of a test at the thorough effort.
@@ -75,9 +74,20 @@ pub struct Hunt {
     /// The part of that up to its first finding.
     pub cpu_to_finding: f64,
     pub schedules_to_finding: u32,
+    pub runs: u64,
 }
 
 impl Hunt {
+    /// Whether the test has had the search of its effort, without a finding.
+    pub fn has_passed(&self) -> bool {
+        matches!(self.status.as_str(), "clean" | "checked")
+    }
+
+    /// Whether the test gives its suite another exit status than 0.
+    pub fn fails_run(&self) -> bool {
+        !self.findings.is_empty() || self.status == "failed-by-itself"
+    }
+
     /// Whether it has a finding that the hunt of the unmutated test lacks.
     pub fn has_finding_beyond(&self, unmutated: &Hunt) -> bool {
         let is_known = |finding: &Finding| {
@@ -98,12 +108,14 @@ struct Report {
 
 #[derive(Deserialize)]
 struct TestResult {
-    group: String,
+    /// The one label is the test's index. Its name may be that of a case in a framework.
+    labels: [String; 1],
     status: String,
     findings: Vec<String>,
     #[serde(default)]
     timing: Vec<String>,
     seconds: f64,
+    runs: u64,
     schedules: u32,
     first_finding_seconds: Option<f64>,
     first_finding_schedules: Option<u32>,
@@ -167,7 +179,7 @@ fn test_file(tests: &[Launch], directory: &Path) -> Result<String> {
         writeln!(text, "add_test({index}{command})")?;
         writeln!(
             text,
-            "set_tests_properties({index} PROPERTIES ENVIRONMENT{variables} WORKING_DIRECTORY{directory})"
+            "set_tests_properties({index} PROPERTIES LABELS {index} ENVIRONMENT{variables} WORKING_DIRECTORY{directory})"
         )?;
     }
     Ok(text)
@@ -186,14 +198,12 @@ fn results(report: Report, count: usize, cpu: f64) -> Result<Vec<Hunt>> {
             status: test.status,
             findings: own.cloned().collect(),
             timing: test.timing.len(),
+            runs: test.runs,
             cpu: test.seconds * cpu_per_second,
             cpu_to_finding: test.first_finding_seconds.unwrap_or(test.seconds) * cpu_per_second,
             schedules_to_finding: test.first_finding_schedules.unwrap_or(test.schedules),
         };
-        let index: usize = test
-            .group
-            .parse()
-            .with_context(|| format!("the test {} is unknown", test.group))?;
+        let index: usize = test.labels[0].parse()?;
         ensure!(
             hunts.insert(index, hunt).is_none(),
             "the command of test {index} selects several cases"
@@ -210,8 +220,8 @@ mod tests {
     const REPORT: &str = r#"{
         "findings": [{"id": "F1", "kind": "deadlock", "fingerprint": "ab"}, {"id": "F2", "kind": "crash", "fingerprint": "cd"}],
         "tests": [
-            {"group": "1", "status": "checked", "findings": [], "timing": ["F2"], "seconds": 1.0, "schedules": 9},
-            {"group": "0", "status": "findings", "findings": ["F1"], "seconds": 3.0, "schedules": 40,
+            {"labels": ["1"], "status": "checked", "findings": [], "timing": ["F2"], "seconds": 1.0, "runs": 20, "schedules": 9},
+            {"labels": ["0"], "status": "findings", "findings": ["F1"], "seconds": 3.0, "runs": 90, "schedules": 40,
              "first_finding_seconds": 0.5, "first_finding_schedules": 12}
         ]}"#;
 

@@ -1,0 +1,52 @@
+//! Turns off one search or one special rule at a time, and prints what is lost and saved.
+
+use anyhow::Result;
+use rayon::prelude::*;
+
+use super::curve::table;
+use super::score::{Outcome, Selection, missed};
+use super::suite::{Effort, Search};
+
+/// The table of these rules, and the bugs that each loses. No rule changes the first run, so the bugs that the quick effort finds are left out.
+pub fn report(selection: &Selection<'_>, rules: &[String], seed: u64) -> Result<String> {
+    let search = |effort, without| Search { effort, seed, without };
+    let (unmutated, all) = (
+        selection.hunt_tests(Effort::Default)?,
+        Vec::from_iter(0..selection.bugs.len()),
+    );
+    let bugs = missed(&selection.hunt_bugs(&all, search(Effort::Quick, None), &unmutated)?);
+    let variants = Vec::from_iter([None].into_iter().chain(rules.iter().map(|rule| Some(rule.as_str()))));
+    let hunt = |without| selection.hunt_bugs(&bugs, search(Effort::Default, without), &unmutated);
+    let results = variants
+        .into_par_iter()
+        .with_max_len(1)
+        .map(hunt)
+        .collect::<Result<Vec<_>>>()?;
+    let (usual, mut rows, mut losses) = (&results[0], Vec::new(), String::new());
+    let cpu = |outcomes: &[Outcome]| outcomes.iter().map(|outcome| outcome.hunt.cpu).sum::<f64>();
+    let runs = |outcomes: &[Outcome]| outcomes.iter().map(|outcome| outcome.hunt.runs as f64).sum::<f64>();
+    let saved = |before: f64, after: f64| format!("{} %", (100.0 * (before - after) / before).round() as i32);
+    for (rule, without) in rules.iter().zip(&results[1..]) {
+        let lost = only_in(usual, without);
+        let counts = [lost.len(), only_in(without, usual).len()].map(|count| count.to_string());
+        let savings = [saved(runs(usual), runs(without)), saved(cpu(usual), cpu(without))];
+        rows.push([&[format!("`{rule}`")][..], &counts, &savings].concat());
+        losses.extend(
+            lost.iter()
+                .map(|at| format!("- {rule}: {}\n", selection.bugs[bugs[*at]].name())),
+        );
+    }
+    let head = ["without", "bugs lost", "bugs gained", "runs saved", "CPU time saved"].map(String::from);
+    Ok(format!(
+        "Of the {} bugs that the quick effort misses, the default finds {} in {:.0} CPU seconds.\n\n{}\nThe lost bugs:\n\n{losses}",
+        bugs.len(),
+        bugs.len() - missed(usual).len(),
+        cpu(usual),
+        table(&head, rows)
+    ))
+}
+
+/// The positions of the bugs that the first search finds and the second misses.
+fn only_in(first: &[Outcome], second: &[Outcome]) -> Vec<usize> {
+    missed(second).into_iter().filter(|at| first[*at].is_found).collect()
+}

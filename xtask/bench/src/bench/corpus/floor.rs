@@ -1,0 +1,72 @@
+//! The floor: what deadheat finds in the unmutated tests, and the races there that ThreadSanitizer reports and deadheat passes.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use anyhow::Result;
+
+use super::labelling::FLOOR_RUNS;
+use super::labels::TestLabel;
+use super::suite::{Effort, Hunt};
+
+/// The report on these tests, each with its project's name. `hunts` has their results at each effort.
+pub fn report(tests: &[(&str, &TestLabel)], hunts: &BTreeMap<Effort, Vec<Hunt>>) -> Result<String> {
+    let (mut findings, mut passed_races) = (String::new(), String::new());
+    for (index, (project, label)) in tests.iter().enumerate() {
+        let test = format!("- {project}, `{}`:", label.test);
+        let own = || hunts.iter().map(|(effort, hunts)| (effort.title(), &hunts[index]));
+        for (effort, hunt) in own().filter(|(_, hunt)| !hunt.has_passed() || hunt.timing > 0) {
+            let mut results = Vec::from_iter(hunt.findings.iter().map(|finding| finding.kind.clone()));
+            results.extend((hunt.findings.is_empty() && !hunt.has_passed()).then(|| hunt.status.clone()));
+            results.extend((hunt.timing > 0).then(|| format!("{} timing assumptions", hunt.timing)));
+            writeln!(findings, "{test} {} ({effort})", results.join(", "))?;
+        }
+        let passing = Vec::from_iter(own().filter(|(_, hunt)| !hunt.fails_run()).map(|(effort, _)| effort));
+        for (race, runs) in label.races.iter().filter(|_| !passing.is_empty()) {
+            writeln!(
+                passed_races,
+                "{test} {race}, in {runs} of {FLOOR_RUNS} runs ({})",
+                passing.join(", ")
+            )?;
+        }
+    }
+    let or_none = |list: String| if list.is_empty() { "None.\n".into() } else { list };
+    Ok(format!(
+        "deadheat's findings in the {} unmutated tests:\n\n{}\nRaces that TSan 23 reports there, and the efforts whose run they do not fail:\n\n{}",
+        tests.len(),
+        or_none(findings),
+        or_none(passed_races)
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_race_is_listed_with_the_efforts_that_pass_its_test() {
+        let label = TestLabel {
+            test: "pool".into(),
+            races: [("pool.c:83".into(), 9)].into(),
+            ..TestLabel::default()
+        };
+        let hunt = |status: &str, findings: &str| Hunt {
+            status: status.into(),
+            findings: serde_json::from_str(findings).unwrap(),
+            ..Hunt::default()
+        };
+        let race = r#"[{"id": "F1", "kind": "data-race", "fingerprint": "ab"}]"#;
+        let mut hunts = BTreeMap::from([(Effort::Default, vec![hunt("findings", race)])]);
+        let text = report(&[("tasks", &label)], &hunts).unwrap();
+        assert!(
+            text.contains("- tasks, `pool`: data-race (default)\n") && text.ends_with("None.\n"),
+            "{text}"
+        );
+        hunts.insert(Effort::Quick, vec![hunt("checked", "[]")]);
+        let text = report(&[("tasks", &label)], &hunts).unwrap();
+        assert!(
+            text.ends_with("- tasks, `pool`: pool.c:83, in 9 of 10 runs (quick)\n"),
+            "{text}"
+        );
+    }
+}
