@@ -60,7 +60,7 @@ const COMMANDS: &[Command] = &[
         "[--runs N] [--kernels A,B] [--against DIST]: measures the modes against native and ThreadSanitizer; \
          `bench select`: detection over many inputs with a selection against all; \
          `bench verdict`: whole hunts of real programs against ThreadSanitizer; \
-         `bench differential`: mutants that ThreadSanitizer reports must be proven",
+         `bench corpus`: the bugs that deadheat and its peers find in mutants of real projects",
         BENCH,
     ),
     (

@@ -1,13 +1,13 @@
 //! `cargo xtask bench verdict`: the cost of a hunt that ends by itself, in runs of ThreadSanitizer.
 //!
-//! There are three tables: unmodified programs, programs with an injected race, and small programs whose first line
+//! There are two tables: real programs, and small programs whose first line
 //! states the expected result. Object files are cached, and every subject is linked again with the runtime of the
 //! chosen installation, so a change to the runtime costs one link.
 
 mod build;
-pub mod cpu_time;
+mod cpu_time;
 mod expectation;
-pub mod link;
+mod link;
 mod real_programs;
 mod small_programs;
 mod subjects;
@@ -18,14 +18,13 @@ pub use build::RUST_TSAN_FLAGS;
 use std::path::{Path, PathBuf};
 
 use crate::{Outcome, layout};
-use subjects::Subject;
 
 /// The word after `bench`.
 pub const NAME: &str = "verdict";
 
 const USAGE: &str = "usage: cargo xtask bench verdict [NAME...] [--dist DIR] [--cache DIR] [--link-only] \
                      [--programs DIR [--seeds N] [--first-seed N]] [-- HUNT OPTIONS]
-NAME is a subject, `unmodified` or `injected`; with --programs, a part of a file name";
+NAME is a subject; with --programs, a part of a file name";
 
 /// The result of a step; the error is printed as it is.
 pub type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
@@ -82,13 +81,6 @@ impl Options {
     fn tool(&self) -> PathBuf {
         self.dist.join(layout::part::TOOL)
     }
-
-    /// The subjects of a table that were asked for.
-    fn chosen<'a>(&self, table: &str, subjects: &'a [Subject]) -> Vec<&'a Subject> {
-        let named = |subject: &&Subject| self.names.iter().any(|name| name == table || *name == subject.name);
-        let all = self.names.is_empty();
-        subjects.iter().filter(|subject| all || named(subject)).collect()
-    }
 }
 
 /// Measures the chosen subjects, or all real programs. Fails if one could not be built or run; a missed bound is
@@ -104,7 +96,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     }
     let errors = match &options.programs {
         Some(directory) => small_programs::table(&options, directory)?,
-        None => real_tables(&options)?,
+        None => real_table(&options)?,
     };
     match errors {
         0 => Ok(()),
@@ -112,18 +104,17 @@ pub fn run(arguments: &[String]) -> Outcome {
     }
 }
 
-fn real_tables(options: &Options) -> Fallible<usize> {
-    let (unmodified, injected) = (subjects::unmodified(), subjects::injected());
-    let mut known = vec!["unmodified", "injected"];
-    known.extend(unmodified.iter().chain(&injected).map(|subject| subject.name.as_str()));
+fn real_table(options: &Options) -> Fallible<usize> {
+    let subjects = subjects::unmodified();
+    let known: Vec<&str> = subjects.iter().map(|subject| subject.name.as_str()).collect();
     if let Some(name) = options.names.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(format!("there is no subject `{name}`; choose from {}", known.join(", ")).into());
     }
-    let unmodified = options.chosen("unmodified", &unmodified);
-    let injected = options.chosen("injected", &injected);
+    let is_chosen = |subject: &&subjects::Subject| options.names.is_empty() || options.names.contains(&subject.name);
+    let chosen: Vec<_> = subjects.iter().filter(is_chosen).collect();
     Ok(match options.link_only {
-        true => real_programs::link_only(options, &[unmodified, injected].concat()),
-        false => real_programs::unmodified(options, &unmodified) + real_programs::injected(options, &injected),
+        true => real_programs::link_only(options, &chosen),
+        false => real_programs::unmodified(options, &chosen),
     })
 }
 

@@ -91,12 +91,6 @@ impl Report {
         self.findings.iter().any(|f| f.shown() && f.has_access_in(functions))
     }
 
-    /// Whether the first real finding has an access in one of these functions.
-    pub fn shows_first(&self, functions: &[&str]) -> bool {
-        let first = self.findings.iter().find(|f| f.shown());
-        first.is_some_and(|f| f.has_access_in(functions))
-    }
-
     /// Kind and verdict of each finding that is more than suspected.
     pub fn real(&self) -> impl Iterator<Item = (&str, &str)> {
         let shown = self.findings.iter().filter(|f| f.shown());

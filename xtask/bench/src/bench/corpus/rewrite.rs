@@ -135,3 +135,6 @@ fn descendants(node: Node<'_>) -> Vec<Node<'_>> {
 fn ancestors(node: Node<'_>) -> impl Iterator<Item = Node<'_>> {
     std::iter::successors(node.parent(), Node::parent)
 }
+
+#[cfg(test)]
+mod tests;

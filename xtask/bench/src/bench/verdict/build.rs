@@ -1,7 +1,6 @@
-//! Builds a real program once for each toolchain and patch, and links it on demand.
+//! Builds a real program once for each toolchain, and links it on demand.
 //!
-//! A program's directory in the cache holds `source`, a build tree for each toolchain, and `VARIANT/TOOLCHAIN` with
-//! the saved link and the program. Patches are applied in the build tree, so a variant recompiles only what it changes.
+//! A program's directory in the cache holds `source`, a build tree for each toolchain, and `TOOLCHAIN` with the saved link and the program.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
@@ -56,16 +55,11 @@ impl<'a> Workspace<'a> {
 
     /// The program, freshly linked. It is built first if its objects are not in the cache.
     pub fn linked(&self, toolchain: Toolchain) -> Fallible<PathBuf> {
-        let variant = self
-            .subject
-            .patch
-            .map_or("unmodified", |patch| patch.trim_end_matches(".patch"));
-        let directory = self.directory.join(variant).join(toolchain.name());
+        let directory = self.directory.join(toolchain.name());
         let saved = directory.join("objects");
         if !Link::is_saved(&saved) {
             eprintln!("building {} for {}", self.subject.name, toolchain.name());
             let tree = self.tree(toolchain)?;
-            self.apply_patch(&tree)?;
             self.build(&tree, toolchain)?.save(&tree, &saved)?;
         }
         let program = directory.join(self.file_name());
@@ -106,25 +100,6 @@ impl<'a> Workspace<'a> {
             fs::write(prepared, "")?;
         }
         Ok(source)
-    }
-
-    /// Reverts the patch that the tree has, and applies the subject's.
-    fn apply_patch(&self, tree: &Path) -> Fallible<()> {
-        let applied = tree.join("applied.patch");
-        let patch = |file: &Path, direction: &str| {
-            let mut command = Command::new("patch");
-            run_quietly(command.args(["-p1", direction, "-i"]).arg(file).current_dir(tree))
-        };
-        if applied.exists() {
-            patch(&applied, "--reverse")?;
-            fs::remove_file(&applied)?;
-        }
-        if let Some(name) = self.subject.patch {
-            let file = layout::root().join("cases/real").join(name);
-            patch(&file, "--forward")?;
-            fs::copy(file, applied)?;
-        }
-        Ok(())
     }
 
     /// Runs the build and returns its link step.

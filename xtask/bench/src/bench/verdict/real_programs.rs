@@ -1,4 +1,4 @@
-//! The tables of real programs, unmodified and with an injected race.
+//! The table of real programs.
 
 use std::path::PathBuf;
 
@@ -26,14 +26,6 @@ struct Linked<'a> {
     program: PathBuf,
 }
 
-/// The runs of a subject under ThreadSanitizer.
-struct Baseline {
-    /// Median CPU seconds.
-    cpu: f64,
-    /// Runs that reported something.
-    reports: usize,
-}
-
 impl<'a> Linked<'a> {
     fn new(options: &'a Options, subject: &'a Subject) -> Fallible<Linked<'a>> {
         let workspace = Workspace::open(subject, &options.cache)?;
@@ -41,7 +33,6 @@ impl<'a> Linked<'a> {
         let workload = Workload {
             arguments: subject.task.arguments,
             environment: subject.program.environment,
-            client: subject.task.client,
             directory: options.cache.join("work").join(&subject.name),
         };
         Ok(Linked {
@@ -66,7 +57,8 @@ impl<'a> Linked<'a> {
         Ok(())
     }
 
-    fn baseline(&self) -> Fallible<Baseline> {
+    /// The median CPU seconds of a run under ThreadSanitizer.
+    fn baseline(&self) -> Fallible<f64> {
         let program = self.workspace.linked(Toolchain::ThreadSanitizer)?;
         // Printing reports that are not races would inflate the baseline. Those on Rust are false, since its standard
         // library is not instrumented.
@@ -74,7 +66,7 @@ impl<'a> Linked<'a> {
             Origin::Crate => "report_bugs=0",
             Origin::Debian => "report_thread_leaks=0",
         };
-        let (mut samples, mut reports) = (Vec::new(), 0);
+        let mut samples = Vec::new();
         for _ in 0..TSAN_REPETITIONS {
             self.set_up()?;
             let usage = self.workload.run_sanitized(&program, tsan_options)?;
@@ -84,16 +76,14 @@ impl<'a> Linked<'a> {
             if !usage.status.success() && !reported {
                 return Err(format!("the TSan run failed ({}), see {}", usage.status, log.display()).into());
             }
-            reports += usize::from(reported);
             samples.push(usage.cpu);
         }
-        let cpu = median(samples).ok_or("no TSan run")?;
-        Ok(Baseline { cpu, reports })
+        Ok(median(samples).ok_or("no TSan run")?)
     }
 
-    fn hunt(&self, name: &str, hunt_options: &[&str]) -> Fallible<Hunt> {
+    fn hunt(&self) -> Fallible<Hunt> {
         self.set_up()?;
-        self.workload.hunt(self.options, &self.program, name, hunt_options)
+        self.workload.hunt(self.options, &self.program, "default", &[])
     }
 }
 
@@ -136,8 +126,8 @@ pub fn unmodified(options: &Options, subjects: &[&Subject]) -> usize {
     ]);
     let mut held = 0;
     let errors = each(options, subjects, |linked| {
-        let tsan = linked.baseline()?.cpu;
-        let hunt = linked.hunt("default", &[])?;
+        let tsan = linked.baseline()?;
+        let hunt = linked.hunt()?;
         let (cpu, report, race_in) = (hunt.usage.cpu, &hunt.report, linked.subject.race_in);
         let bound = (BOUND_IN_TSAN_RUNS * tsan).max(MINIMUM_BOUND);
         let missed = !race_in.is_empty() && !report.shows(race_in);
@@ -156,55 +146,5 @@ pub fn unmodified(options: &Options, subjects: &[&Subject]) -> usize {
         Ok(())
     });
     println!("\n{held} of {} are complete within the bound.\n", subjects.len());
-    errors
-}
-
-/// Prints the table of injected races. Returns the number of errors.
-pub fn injected(options: &Options, subjects: &[&Subject]) -> usize {
-    if subjects.is_empty() {
-        return 0;
-    }
-    print_header(&[
-        "program",
-        "TSan s",
-        "TSan reports",
-        "proven",
-        "first finding",
-        "first proof s",
-        "TSan runs",
-        "runs",
-    ]);
-    let (mut proven_races, mut ratios) = (0, Vec::new());
-    let errors = each(options, subjects, |linked| {
-        let subject = linked.subject;
-        let tsan = linked.baseline()?;
-        let fast = linked.hunt("fail-fast", &["--fail-fast"])?;
-        let found_something = fast.report.real().next().is_some();
-        // --fail-fast may stop at a race that the unmodified program has too.
-        let needs_default = subject.race_is_first || (found_something && !fast.report.shows(subject.race_in));
-        let default = needs_default.then(|| linked.hunt("default", &[])).transpose()?;
-        let report = &default.as_ref().unwrap_or(&fast).report;
-        let proven = report.shows(subject.race_in);
-        proven_races += usize::from(proven);
-        let ratio = fast.usage.cpu / tsan.cpu;
-        ratios.push(if found_something { ratio } else { f64::INFINITY });
-        let more_than = if found_something { "" } else { "> " };
-        println!(
-            "| {} | {:.3} | {} of {TSAN_REPETITIONS} | {} | {} | {more_than}{:.2} | {more_than}{ratio:.1} | {} |",
-            subject.name,
-            tsan.cpu,
-            tsan.reports,
-            yes_or_no(proven),
-            yes_or_no(fast.report.shows_first(subject.race_in) && report.shows_first(subject.race_in)),
-            fast.usage.cpu,
-            fast.report.runs(),
-        );
-        Ok(())
-    });
-    let ratio = median(ratios).unwrap_or(f64::INFINITY);
-    println!(
-        "\n{proven_races} of {} are proven. The median first proof costs {ratio:.1} TSan runs.\n",
-        subjects.len()
-    );
     errors
 }

@@ -68,7 +68,6 @@ impl Program<'_> {
         let workload = Workload {
             arguments: &[],
             environment: &[("RUST_BACKTRACE", "0")],
-            client: None,
             directory: options.cache.join("small").join(self.name()),
         };
         let program = self.linked(options, &workload.directory)?;

@@ -17,13 +17,9 @@ pub struct Subject {
     pub name: String,
     pub program: &'static Program,
     pub origin: Origin,
-    /// A patch in `cases/real`.
-    pub patch: Option<&'static str>,
     pub task: &'static Task,
     /// A race with an access in one of these functions must be proven.
     pub race_in: &'static [&'static str],
-    /// That race must also be the first finding of a default hunt.
-    pub race_is_first: bool,
 }
 
 const fn task(name: &'static str, setup: &'static str, arguments: &'static [&'static str]) -> Task {
@@ -147,10 +143,8 @@ fn subject(program: &'static Program, task: &'static Task) -> Subject {
         name: task.name.to_owned(),
         program,
         origin: Origin::Debian,
-        patch: None,
         task,
         race_in: &[],
-        race_is_first: false,
     }
 }
 
@@ -173,43 +167,4 @@ pub fn unmodified() -> Vec<Subject> {
         subject(&LIBWEBP, &CWEBP),
         subject(&X264_ENCODER, &X264),
     ]
-}
-
-/// The programs with a race from `cases/real`.
-pub fn injected() -> Vec<Subject> {
-    let pool = Subject {
-        name: "zstd-pool".to_owned(),
-        patch: Some("zstd-pool.patch"),
-        race_in: &["ZSTDMT_releaseCCtx"],
-        race_is_first: true,
-        ..subject(recipe("zstd"), &ZSTD)
-    };
-    let others = PROGRAMS.iter().filter_map(|program| {
-        let race = program.injected.as_ref()?;
-        Some(Subject {
-            name: format!("{}-injected", program.name),
-            patch: Some(race.patch),
-            race_in: race.functions,
-            ..subject(program, &race.task)
-        })
-    });
-    std::iter::once(pool).chain(others).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn every_patch_in_the_cases_is_a_subject() {
-        let files = std::fs::read_dir(crate::layout::root().join("cases/real")).unwrap();
-        let names = files.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        let patches: BTreeSet<String> = names.filter(|name| name.ends_with(".patch")).collect();
-        let used = injected()
-            .into_iter()
-            .filter_map(|subject| subject.patch.map(str::to_owned));
-        assert_eq!(used.collect::<BTreeSet<_>>(), patches);
-    }
 }

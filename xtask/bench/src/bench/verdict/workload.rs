@@ -12,19 +12,10 @@ use crate::real::hunt::Report;
 /// The time limit of a default hunt.
 const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 
-/// Runs a server (`$@`) with its client, as `hunt --with` does, and exits with the server's status.
-const SERVE: &str = r#""$@" & server=$!
-until (exec 3<> "/dev/tcp/127.0.0.1/$PORT") 2> /dev/null; do kill -0 $server || exit 1; sleep 0.2; done
-sh -c "$CLIENT"
-kill $server
-wait $server"#;
-
 /// How a program is run.
 pub struct Workload<'a> {
     pub arguments: &'a [&'a str],
     pub environment: &'a [(&'a str, &'a str)],
-    /// The client's shell command and the server's port.
-    pub client: Option<(&'a str, &'a str)>,
     /// Holds the working directory `run`, and the logs, stores and reports.
     pub directory: PathBuf,
 }
@@ -51,9 +42,6 @@ impl Workload<'_> {
     pub fn hunt_command(&self, options: &Options, program: &Path, hunt_options: &[&str]) -> Command {
         let mut command = Command::new(options.tool());
         command.arg("hunt").args(hunt_options).args(&options.hunt);
-        if let Some((client, port)) = self.client {
-            command.args(["--with", client, "--ready", port]);
-        }
         command.arg("--").arg(program);
         self.add_arguments(&mut command);
         command
@@ -76,15 +64,7 @@ impl Workload<'_> {
 
     /// Runs a program that was built with ThreadSanitizer.
     pub fn run_sanitized(&self, program: &Path, tsan_options: &str) -> Fallible<Usage> {
-        let mut command = match self.client {
-            None => Command::new(program),
-            Some((client, port)) => {
-                let mut shell = Command::new("bash");
-                shell.args(["-c", SERVE, "serve"]).arg(program);
-                shell.env("CLIENT", client).env("PORT", port);
-                shell
-            }
-        };
+        let mut command = Command::new(program);
         self.add_arguments(&mut command);
         logged(command.env("TSAN_OPTIONS", tsan_options), &self.sanitizer_log())
     }
