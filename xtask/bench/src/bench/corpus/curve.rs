@@ -7,9 +7,9 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::labelling::PEER_SECONDS;
-use super::labels::{Bug, TRIALS};
+use super::labels::Bug;
 use super::mutant::operator_of;
-use super::peer::Peer;
+use super::peer::{Peer, TRIALS};
 use super::project::Language;
 use super::score::{Outcome, Outcomes};
 use super::suite::Effort;
@@ -85,7 +85,8 @@ impl<'a> Score<'a> {
 
     fn count_trials(&self, peer: Peer, counts: impl Fn(Option<(f64, u32)>) -> bool) -> Spread {
         let count = |number| self.rows.iter().filter(|row| counts(trial(row, peer, number))).count();
-        Spread((0..TRIALS).map(count).collect())
+        let trials = self.rows.first().map_or(0, |row| peer.trials(row.language));
+        Spread((0..trials).map(count).collect())
     }
 
     /// `counts` also gets the number of the trial that goes with the seed.

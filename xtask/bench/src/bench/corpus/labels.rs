@@ -14,9 +14,6 @@ use super::peer::Peer;
 use super::project::{self, Language, Project};
 use super::repeat::Pace;
 
-/// The trials of each peer for each bug.
-pub const TRIALS: usize = 3;
-
 /// What the unmutated test does.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TestLabel {
@@ -56,7 +53,7 @@ impl Bug {
     /// The peer of each trial that is still to be made.
     pub fn lacking_trials(&self, language: Language) -> impl Iterator<Item = Peer> {
         let made = |peer: &Peer| self.trials.get(peer).map_or(0, Vec::len);
-        let lacking = move |peer: &Peer| std::iter::repeat_n(*peer, TRIALS.saturating_sub(made(peer)));
+        let lacking = move |peer: &Peer| std::iter::repeat_n(*peer, peer.trials(language).saturating_sub(made(peer)));
         Peer::scored(language).iter().flat_map(lacking)
     }
 }

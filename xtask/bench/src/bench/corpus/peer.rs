@@ -9,6 +9,9 @@ use super::project::Language;
 /// Reports that are no race, and are not what the corpus asks about, stay off. No run pays for symbols or for the sleep at its exit.
 const TSAN_OPTIONS: &str = "halt_on_error=1 symbolize=0 atexit_sleep_ms=0 report_thread_leaks=0 report_signal_unsafe=0";
 
+/// The trials of the strongest peer for each bug.
+pub const TRIALS: usize = 3;
+
 /// One way to run a test without deadheat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -36,6 +39,11 @@ impl Peer {
             Language::C | Language::Cxx => Peer::Tsan23,
             Language::Rust => Peer::Native,
         }
+    }
+
+    /// Its trials for each bug. The weaker peers decide no comparison and miss many bugs, which makes their trials costly.
+    pub fn trials(self, language: Language) -> usize {
+        if self == Peer::strongest(language) { TRIALS } else { 1 }
     }
 
     /// The heading of its column.

@@ -135,9 +135,10 @@ struct Guard<'a> {
 }
 
 impl<'a> Guard<'a> {
-    /// The latest guard that is declared before a node, in one of the blocks around it.
+    /// The latest guard that is declared before a node, in one of the blocks around it. A closure cannot drop a guard that it borrows.
     fn before(file: &File<'a>, node: Node<'_>) -> Option<Guard<'a>> {
-        let blocks = ancestors(node).filter(|outer| outer.kind() == "block");
+        let around = ancestors(node).take_while(|outer| outer.kind() != "closure_expression");
+        let blocks = around.filter(|outer| outer.kind() == "block");
         let statements = blocks.flat_map(|block| children(block).into_iter().rev());
         let mut earlier = statements.filter(|statement| statement.end_byte() <= node.start_byte());
         earlier.find_map(|statement| {

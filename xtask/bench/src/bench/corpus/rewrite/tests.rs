@@ -17,7 +17,10 @@ fn project(language: &str) -> Project {
 
 /// For each mutant that changes the output: its operator, its line, and that output. The first entry is the unmutated program's.
 fn outputs(language: &str, file: &str, source: &str, build: &str) -> Vec<String> {
-    let (directory, mutants) = (tempfile::tempdir().unwrap(), mutants(&project(language), file, source).unwrap());
+    let (directory, mutants) = (
+        tempfile::tempdir().unwrap(),
+        mutants(&project(language), file, source).unwrap(),
+    );
     let rewritten = apply(source, (1..).zip(&mutants));
     assert_eq!(rewritten.lines().count(), source.lines().count());
     fs::write(directory.path().join(file), rewritten).unwrap();
@@ -26,9 +29,13 @@ fn outputs(language: &str, file: &str, source: &str, build: &str) -> Vec<String>
     run(shell.args(["-ec", build]).current_dir(&directory)).unwrap();
     let program = directory.path().join("program");
     let output = |number: usize| run(Command::new(&program).env("MUTANT", number.to_string())).unwrap();
-    let (usual, named) = (output(0), (1..).zip(&mutants).map(|(number, mutant)| (mutant, output(number))));
+    let (usual, named) = (
+        output(0),
+        (1..).zip(&mutants).map(|(number, mutant)| (mutant, output(number))),
+    );
     let changed = named.filter(|(_, output)| *output != usual);
-    let changed = Vec::from_iter(changed.map(|(mutant, output)| format!("{} {}: {output}", mutant.operator, mutant.line)));
+    let changed =
+        Vec::from_iter(changed.map(|(mutant, output)| format!("{} {}: {output}", mutant.operator, mutant.line)));
     [vec![usual], changed].concat()
 }
 
@@ -158,5 +165,10 @@ fn the_operators_of_rust_leave_its_tests_unchanged() {
         "join 21: lock wait wait act add/Release all ",
     ];
     assert_eq!(outputs("Rust", "a.rs", RUST, build), expected);
-    assert!(mutants(&project("Rust"), "a.rs", RUST).unwrap().iter().all(|mutant| mutant.line < 23));
+    assert!(
+        mutants(&project("Rust"), "a.rs", RUST)
+            .unwrap()
+            .iter()
+            .all(|mutant| mutant.line < 23)
+    );
 }
