@@ -14,6 +14,7 @@ mod report;
 mod rewrite;
 mod score;
 mod source;
+mod speed;
 mod suite;
 
 use anyhow::{Context, Result, ensure};

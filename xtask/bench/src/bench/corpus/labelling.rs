@@ -12,8 +12,8 @@ use super::labels::{Candidate, Labels, Rejection, TestLabel, Tool};
 use super::mutant::operator_of;
 use super::peer::Peer;
 use super::repeat::{self, Pace, Series, repeat, rounded};
-use super::source;
 use super::suite::{self, Search};
+use super::{source, speed};
 
 /// The CPU seconds after which a peer's trial ends.
 pub const PEER_SECONDS: f64 = 2.0;
@@ -250,11 +250,12 @@ impl<'a> Labelling<'a> {
             let peers = bug.lacking_trials(self.workspace.project.language);
             lacking.extend(peers.map(|peer| (bug.mutant.clone(), bug.test.clone(), peer)));
         }
+        let slowdown = if lacking.is_empty() { 1.0 } else { speed::slowdown()? };
         lacking.into_iter().par_bridge().try_for_each(|(mutant, test, peer)| {
             let launch = peer.launch(self.workspace, &test, Some(&mutant))?;
-            let is_finished = |series: Series| series.failures > 0 || series.cpu >= PEER_SECONDS;
+            let is_finished = |series: Series| series.failures > 0 || series.cpu / slowdown >= PEER_SECONDS;
             let series = repeat(&launch, self.pace(&test, peer), is_finished)?;
-            let trial = (series.failures > 0).then(|| (rounded(series.cpu), series.runs));
+            let trial = (series.failures > 0).then(|| (rounded(series.cpu / slowdown), series.runs));
             self.record(|labels| labels.add_trial(&mutant, peer, trial))
         })
     }

@@ -67,6 +67,11 @@ fn curves(selection: &Selection<'_>, half: Half, seeds: &[Outcomes]) -> Result<S
             writeln!(text, "## {title}: {} bugs\n\n{curve}\n{comparison}", part.rows.len())?;
         }
     }
+    writeln!(
+        text,
+        "Times are those of the reference machine. This one took {:.2} times as long.",
+        selection.slowdown
+    )?;
     writeln!(text, "{}", all.digests())?;
     let Some(default) = seeds[0].get(&Effort::Default) else {
         return Ok(text);

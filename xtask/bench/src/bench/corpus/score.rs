@@ -8,6 +8,7 @@ use rayon::prelude::*;
 use super::build::{Build, Launch, Places, Workspace};
 use super::labels::{Bug, Labels, TestLabel};
 use super::project::{Language, Project};
+use super::speed;
 use super::suite::{self, Effort, Hunt, Search};
 
 /// With fewer tests than this, all languages share one suite, so that no test gets much of a suite's fixed price.
@@ -25,6 +26,8 @@ pub struct Selection<'a> {
     places: &'a Places,
     pub bugs: Vec<Entry<'a, Bug>>,
     pub tests: Vec<Entry<'a, TestLabel>>,
+    /// The factor by which the measured CPU times of the bugs are divided.
+    pub slowdown: f64,
 }
 
 /// What one search made of one bug.
@@ -55,7 +58,12 @@ impl<'a> Selection<'a> {
             bugs = fastrand::Rng::with_seed(1).choose_multiple(bugs, size);
             tests.retain(|test| bugs.iter().any(|bug| test.is_test_of(bug)));
         }
-        Ok(Selection { places, bugs, tests })
+        Ok(Selection {
+            places,
+            bugs,
+            tests,
+            slowdown: speed::slowdown()?,
+        })
     }
 
     /// Hunts the unmutated tests, as one suite.
@@ -92,7 +100,8 @@ impl<'a> Selection<'a> {
         });
         let hunts = BTreeMap::from_iter(hunted.collect::<Result<Vec<_>>>()?.into_iter().flatten());
         let outcome = |index: &usize| {
-            let (bug, hunt) = (&self.bugs[*index], hunts[index].clone());
+            let (bug, mut hunt) = (&self.bugs[*index], hunts[index].clone());
+            (hunt.cpu, hunt.cpu_to_finding) = (hunt.cpu / self.slowdown, hunt.cpu_to_finding / self.slowdown);
             let test = self.tests.iter().position(|test| test.is_test_of(bug));
             let test = test.with_context(|| format!("the test of {} has no label", bug.name()))?;
             let is_found = hunt.has_finding_beyond(&unmutated[test]);
