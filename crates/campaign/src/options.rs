@@ -29,6 +29,11 @@ pub(crate) fn ablated() -> Option<Rule> {
     Rule::named(&std::env::var(ablation::VARIABLE).ok()?)
 }
 
+/// Whether the corpus is scoring this suite. A test then ends at its first proof, explains nothing, and leaves no share to other tests.
+pub(crate) fn ends_at_first_proof() -> bool {
+    std::env::var_os(ablation::FIRST_PROOF_VARIABLE).is_some()
+}
+
 /// How much of the pipeline is wanted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Extent {

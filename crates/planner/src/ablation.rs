@@ -6,6 +6,9 @@
 /// The environment variable that names the rule which is off.
 pub const VARIABLE: &str = "DEADHEAT_INTERNAL_ABLATION";
 
+/// The environment variable by which the corpus asks for each test of a suite to end at its first proof.
+pub const FIRST_PROOF_VARIABLE: &str = "DEADHEAT_INTERNAL_FIRST_PROOF";
+
 /// A search or a special rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {

@@ -46,8 +46,8 @@ struct Arguments {
     /// The efforts to score
     #[arg(long, value_delimiter = ',', default_value = "quick,default,thorough")]
     efforts: Vec<Effort>,
-    /// deadheat's seeds
-    #[arg(long, value_delimiter = ',', default_value = "1,2,3")]
+    /// deadheat's seeds. With several, each cell has their median and range
+    #[arg(long, value_delimiter = ',', default_value = "1")]
     seeds: Vec<u64>,
     /// Use a seeded sample of this many bugs
     #[arg(long, global = true, value_name = "BUGS", num_args = 0..=1, default_missing_value = "24")]

@@ -5,7 +5,7 @@ use super::findings::Findings;
 use super::results::{Judged, SearchOutcome, proven_ends};
 use super::subject::Subject;
 use crate::findings::describe;
-use crate::options::{Extent, Hunt, HuntError};
+use crate::options::{Extent, Hunt, HuntError, ends_at_first_proof};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::allocation;
 use deadheat_confirm::BadEnd;
@@ -32,7 +32,7 @@ impl Findings {
             subject.or_note(self.prove_dropped_failure(subject));
             self.conclude_stalls(subject, allowance);
             let has_failure = !self.failures.proven.is_empty() || self.weak.bad.is_some();
-            if has_failure || !(subject.has_enough() && subject.options.is_enough(Verdict::Real)) {
+            if has_failure && !ends_at_first_proof() || !(subject.has_enough() && subject.options.is_enough(Verdict::Real)) {
                 self.minimise(subject, allowance, true);
             }
         }

@@ -1,7 +1,7 @@
 //! One test from its first run to its result.
 
 use super::first_run::{Common, FirstRun, Next};
-use crate::options::{Hunt, HuntError, Options};
+use crate::options::{Hunt, HuntError, Options, ends_at_first_proof};
 use crate::search::cache::Clean;
 use crate::session::cache_notice;
 use crate::session::collector::Collector;
@@ -274,6 +274,7 @@ impl Examination {
             requires_exhaustive: options.requires_exhaustive && first.threaded && !first.is_reused(),
             previous_run: Some(first.summary.clone()),
             isolate: options.isolate && !self.needs_real_system,
+            enough: options.enough.or(ends_at_first_proof().then_some(Verdict::Real)),
             ..options.clone()
         };
         suite.first = first.detection.take();

@@ -8,7 +8,7 @@ use super::{Observer, Settings, TestSuite, fixtures, lock};
 use crate::budget::LARGEST_PART;
 use crate::budget::{Budget, reserve};
 use crate::findings::concurrency;
-use crate::options::Options;
+use crate::options::{Options, ends_at_first_proof};
 use crate::predict::earlier::Earlier;
 use crate::program::site_index::SiteIndex;
 use crate::progress::SuiteProgress;
@@ -171,7 +171,9 @@ impl<'a> Runner<'a> {
             self.run(Pass::Searches, &wave);
             for test in wave {
                 let examination = lock(&self.examinations[test]);
-                pool.take_back(self.shares.get(&test).map_or(0, |share| share - examination.spent));
+                let has_ended_early = ends_at_first_proof() && examination.result.status == TestStatus::Findings;
+                let share = self.shares.get(&test).filter(|_| !has_ended_early);
+                pool.take_back(share.map_or(0, |share| share - examination.spent));
                 self.known
                     .extend(examination.fingerprints(self.session.options.fails_on));
             }

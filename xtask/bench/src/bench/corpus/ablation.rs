@@ -5,18 +5,14 @@ use rayon::prelude::*;
 
 use super::curve::table;
 use super::score::{Outcome, Selection, missed};
-use super::suite::{Effort, Search};
+use super::suite::Effort;
 
 /// The table of these rules, and the bugs that each loses. No rule changes the first run, so the bugs that the quick effort finds are left out.
 pub fn report(selection: &Selection<'_>, rules: &[String], seed: u64) -> Result<String> {
-    let search = |effort, without| Search { effort, seed, without };
-    let (unmutated, all) = (
-        selection.hunt_tests(Effort::Default)?,
-        Vec::from_iter(0..selection.bugs.len()),
-    );
-    let bugs = missed(&selection.hunt_bugs(&all, search(Effort::Quick, None), &unmutated)?);
+    let (unmutated, all) = (selection.hunt_tests(&[])?, Vec::from_iter(0..selection.bugs.len()));
+    let bugs = missed(&selection.hunt_bugs(&all, (Effort::Quick, seed, None), &unmutated)?);
     let variants = Vec::from_iter([None].into_iter().chain(rules.iter().map(|rule| Some(rule.as_str()))));
-    let hunt = |without| selection.hunt_bugs(&bugs, search(Effort::Default, without), &unmutated);
+    let hunt = |without| selection.hunt_bugs(&bugs, (Effort::Default, seed, without), &unmutated);
     let results = variants
         .into_par_iter()
         .with_max_len(1)

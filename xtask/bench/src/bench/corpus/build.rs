@@ -212,15 +212,16 @@ impl<'a> Workspace<'a> {
         }
     }
 
-    /// The contents of the part of deadheat that compiles, and of the part that is linked, if this build uses them.
-    fn deadheat_parts(&self, build: Build) -> Result<[Vec<u8>; 2]> {
-        let read = |part: &str| {
+    /// Hashes of the part of deadheat that compiles, and of the part that is linked, if this build uses them.
+    fn deadheat_parts(&self, build: Build) -> Result<[Option<blake3::Hash>; 2]> {
+        let hash = |part: &str| {
             let file = self.places.dist.join(part);
-            fs::read(&file).with_context(|| format!("{} is missing; `make` builds it", file.display()))
+            let contents = fs::read(&file).with_context(|| format!("{} is missing; `make` builds it", file.display()));
+            contents.map(|contents| Some(blake3::hash(&contents)))
         };
         Ok(match build {
-            Build::Deadheat => [read(part::PASS)?, read(part::RUNTIME)?],
-            _ => Default::default(),
+            Build::Deadheat => [hash(part::PASS)?, hash(part::RUNTIME)?],
+            _ => [None; 2],
         })
     }
 

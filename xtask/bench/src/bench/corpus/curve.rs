@@ -61,9 +61,9 @@ fn trial(row: &Row<'_>, peer: Peer, number: usize) -> Option<(f64, u32)> {
     row.bug.trials.get(&peer)?.get(number).copied()?
 }
 
-/// The time that both tools get for a bug: what deadheat spent on its test, up to the limit of the peers' trials.
+/// The time that both tools get for a bug: what deadheat costs in its test, up to the limit of the peers' trials.
 fn equal_time(outcome: &Outcome) -> f64 {
-    outcome.hunt.cpu.min(PEER_SECONDS)
+    outcome.price.min(PEER_SECONDS)
 }
 
 fn is_found_within(outcome: &Outcome, seconds: f64) -> bool {
@@ -110,12 +110,7 @@ impl<'a> Score<'a> {
     }
 
     fn mean_cpu(&self, effort: Effort) -> f64 {
-        let of_seed = |seed: &Outcomes| {
-            self.rows
-                .iter()
-                .map(|row| seed[&effort][row.index].hunt.cpu)
-                .sum::<f64>()
-        };
+        let of_seed = |seed: &Outcomes| self.rows.iter().map(|row| seed[&effort][row.index].price).sum::<f64>();
         self.seeds.iter().map(of_seed).sum::<f64>() / (self.seeds.len() * self.rows.len()) as f64
     }
 
@@ -253,6 +248,7 @@ mod tests {
         let (cpu_to_finding, schedules_to_finding) = found_after.unwrap_or_default();
         Outcome {
             is_found: found_after.is_some(),
+            price: cpu,
             hunt: Hunt {
                 cpu,
                 cpu_to_finding,

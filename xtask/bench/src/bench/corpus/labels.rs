@@ -223,4 +223,27 @@ mod tests {
         let decided = ["gap:a.c:1:1", "drop:a.c:2:1", "once:a.c:3:1"].map(|mutant| read.is_decided(mutant));
         assert_eq!(decided, [true, true, false]);
     }
+
+    #[test]
+    fn the_committed_corpus_is_complete_and_has_not_shrunk() {
+        // Raise this number when bugs are added. Nothing may lower it.
+        const BUGS: usize = 615;
+        let (mut bugs, mut missed_by_one_run, mut projects) = (0, 0, BTreeMap::<Language, usize>::new());
+        for project in project::load_all().unwrap() {
+            let labels = Labels::load(&project).unwrap();
+            let listed = std::collections::BTreeSet::from_iter(&project.tests);
+            assert!(labels.tests.keys().eq(listed), "{}", project.name);
+            for bug in labels.bugs() {
+                assert_eq!(labels.tests[&bug.test].fails_under, None, "{}", bug.mutant);
+                assert_eq!(bug.lacking_trials(project.language).next(), None, "{}", bug.mutant);
+                let is_missed = |trials: &Vec<Trial>| trials[0].is_none_or(|(_, runs)| runs > 1);
+                missed_by_one_run += usize::from(bug.trials.get(&Peer::Tsan22).is_some_and(is_missed));
+                bugs += 1;
+            }
+            *projects.entry(project.language).or_default() += usize::from(labels.bugs().next().is_some());
+        }
+        assert_eq!(bugs, BUGS);
+        assert!(missed_by_one_run >= 200, "{missed_by_one_run}");
+        assert!(projects.values().all(|count| *count >= 8), "{projects:?}");
+    }
 }

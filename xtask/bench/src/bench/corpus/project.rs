@@ -94,6 +94,9 @@ pub struct Project {
     pub dev_dependencies: Vec<String>,
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
+    /// Whether its tests form suites of their own, because they would change how deadheat runs the others.
+    #[serde(default)]
+    pub own_suite: bool,
     /// Each test is a program's name and its arguments. `$SOURCE` stands for the directory of the sources.
     pub tests: Vec<String>,
 }

@@ -1,6 +1,5 @@
 //! Scores a selection, and puts the curves and the floor together.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use anyhow::{Result, ensure};
@@ -23,12 +22,8 @@ pub fn report(selection: &Selection<'_>, half: Half, efforts: &[Effort], seeds: 
             bug.name()
         );
     }
-    // The default hunts of the unmutated tests say which findings are no mutant's, so every effort needs them.
-    let floor_efforts = [Effort::Quick, Effort::Default].into_par_iter();
-    let floor_efforts = floor_efforts.filter(|effort| *effort == Effort::Default || efforts.contains(effort));
-    let hunt = |effort| Ok((effort, selection.hunt_tests(effort)?));
-    let unmutated: BTreeMap<_, _> = floor_efforts.map(hunt).collect::<Result<_>>()?;
-    let score = |seed: &u64| selection.score(efforts, *seed, &unmutated[&Effort::Default]);
+    let unmutated = selection.hunt_tests(efforts)?;
+    let score = |seed: &u64| selection.score(efforts, *seed, &unmutated);
     let outcomes = seeds
         .par_iter()
         .with_max_len(1)

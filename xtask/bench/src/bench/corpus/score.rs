@@ -7,9 +7,9 @@ use rayon::prelude::*;
 
 use super::build::{Build, Launch, Places, Workspace};
 use super::labels::{Bug, Labels, TestLabel};
-use super::project::{Language, Project};
+use super::project::Project;
 use super::speed;
-use super::suite::{self, Effort, Hunt, Search};
+use super::suite::{self, Effort, Hunt, Search, THOROUGH_SECONDS};
 
 /// With fewer tests than this, all languages share one suite, so that no test gets much of a suite's fixed price.
 const TESTS_FOR_SEVERAL_SUITES: usize = 150;
@@ -26,7 +26,7 @@ pub struct Selection<'a> {
     places: &'a Places,
     pub bugs: Vec<Entry<'a, Bug>>,
     pub tests: Vec<Entry<'a, TestLabel>>,
-    /// The factor by which the measured CPU times of the bugs are divided.
+    /// The factor by which the measured CPU times are divided.
     pub slowdown: f64,
 }
 
@@ -36,7 +36,15 @@ pub struct Outcome {
     /// It proved a finding that the unmutated test does not have.
     pub is_found: bool,
     pub hunt: Hunt,
+    /// The CPU seconds that a user pays for the test at this effort: those of the unmutated test, or of this hunt if they are more.
+    pub price: f64,
 }
+
+/// An effort, a seed, and the rule that is turned off.
+pub type Variant<'a> = (Effort, u64, Option<&'a str>);
+
+/// The hunts of the unmutated tests, for each effort.
+pub type Unmutated = BTreeMap<Effort, Vec<Hunt>>;
 
 /// The outcomes of one seed: for each effort, one for each bug.
 pub type Outcomes = BTreeMap<Effort, Vec<Outcome>>;
@@ -66,65 +74,93 @@ impl<'a> Selection<'a> {
         })
     }
 
-    /// Hunts the unmutated tests, as one suite.
-    pub fn hunt_tests(&self, effort: Effort) -> Result<Vec<Hunt>> {
-        let launches = Vec::from_iter(self.tests.iter().map(|test| test.launch.clone()));
-        let search = Search {
-            effort,
-            ..Search::DEFAULT
+    /// Hunts entries as suites, and returns the results in order. The suites' names begin with `name`.
+    fn hunt<Label: Sync>(&self, name: &str, entries: &[&Entry<'_, Label>], search: Search<'_>) -> Result<Vec<Hunt>> {
+        let mut suites = BTreeMap::<String, Vec<usize>>::new();
+        for (index, Entry { project, .. }) in entries.iter().enumerate() {
+            let suite = match entries.len() {
+                _ if project.own_suite => project.name.clone(),
+                ..TESTS_FOR_SEVERAL_SUITES => "all".into(),
+                _ => format!("{:?}", project.language).to_lowercase(),
+            };
+            suites.entry(format!("{name}-{suite}")).or_default().push(index);
+        }
+        let hunt_suite = |(name, indices): (String, Vec<usize>)| {
+            let launches = Vec::from_iter(indices.iter().map(|index| entries[*index].launch.clone()));
+            let hunts = suite::hunt(self.places, &name, &launches, search)?;
+            Ok(Vec::from_iter(indices.into_iter().zip(hunts)))
         };
-        suite::hunt(self.places, &format!("unmutated-{}", effort.title()), &launches, search)
+        let hunted: Vec<_> = suites.into_iter().par_bridge().map(hunt_suite).collect::<Result<_>>()?;
+        let converted = |hunt: Hunt| Hunt {
+            cpu: hunt.cpu / self.slowdown,
+            cpu_to_finding: hunt.cpu_to_finding / self.slowdown,
+            ..hunt
+        };
+        let in_order = BTreeMap::from_iter(hunted.into_iter().flatten());
+        Ok(in_order.into_values().map(converted).collect())
     }
 
-    /// Hunts the bugs with these indices. `unmutated` has the default hunts of the tests.
-    pub fn hunt_bugs(&self, indices: &[usize], search: Search<'_>, unmutated: &[Hunt]) -> Result<Vec<Outcome>> {
-        let mut suites = BTreeMap::<Option<Language>, Vec<usize>>::new();
-        for &index in indices {
-            let language = (indices.len() >= TESTS_FOR_SEVERAL_SUITES).then(|| self.bugs[index].project.language);
-            suites.entry(language).or_default().push(index);
-        }
-        let hunted = suites.into_iter().par_bridge().map(|(language, indices)| {
-            let language = language.map_or("all".into(), |language| format!("{language:?}").to_lowercase());
-            let name = format!(
-                "{}-{}-{language}",
-                search.without.unwrap_or(search.effort.title()),
-                search.seed
+    /// Hunts the unmutated tests at these efforts, and at the default one, whose findings are no mutant's.
+    pub fn hunt_tests(&self, efforts: &[Effort]) -> Result<Unmutated> {
+        let is_wanted = |effort: &Effort| *effort == Effort::Default || efforts.contains(effort);
+        let hunt = |effort: Effort| {
+            let (name, search) = (
+                format!("unmutated-{}", effort.title()),
+                Search {
+                    effort,
+                    ..Search::DEFAULT
+                },
             );
-            let launches = Vec::from_iter(indices.iter().map(|index| self.bugs[*index].launch.clone()));
-            Ok(Vec::from_iter(indices.into_iter().zip(suite::hunt(
-                self.places,
-                &name,
-                &launches,
-                search,
-            )?)))
-        });
-        let hunts = BTreeMap::from_iter(hunted.collect::<Result<Vec<_>>>()?.into_iter().flatten());
-        let outcome = |index: &usize| {
-            let (bug, mut hunt) = (&self.bugs[*index], hunts[index].clone());
-            (hunt.cpu, hunt.cpu_to_finding) = (hunt.cpu / self.slowdown, hunt.cpu_to_finding / self.slowdown);
+            Ok((effort, self.hunt(&name, &Vec::from_iter(&self.tests), search)?))
+        };
+        [Effort::Default, Effort::Quick]
+            .into_par_iter()
+            .filter(is_wanted)
+            .map(hunt)
+            .collect()
+    }
+
+    /// Hunts the bugs with these indices, each up to its first proof. `without` names the rule that is turned off.
+    pub fn hunt_bugs(
+        &self,
+        indices: &[usize],
+        (effort, seed, without): Variant<'_>,
+        unmutated: &Unmutated,
+    ) -> Result<Vec<Outcome>> {
+        let search = Search {
+            effort,
+            seed,
+            without,
+            ends_at_first_proof: true,
+        };
+        let bugs = Vec::from_iter(indices.iter().map(|index| &self.bugs[*index]));
+        let hunts = self.hunt(&format!("{}-{seed}", without.unwrap_or(effort.title())), &bugs, search)?;
+        let outcome = |(bug, hunt): (&Entry<'_, Bug>, Hunt)| {
             let test = self.tests.iter().position(|test| test.is_test_of(bug));
             let test = test.with_context(|| format!("the test of {} has no label", bug.name()))?;
-            let is_found = hunt.has_finding_beyond(&unmutated[test]);
-            Ok(Outcome { is_found, hunt })
+            let usual = unmutated.get(&effort).map_or(THOROUGH_SECONDS, |hunts| hunts[test].cpu);
+            Ok(Outcome {
+                is_found: hunt.has_finding_beyond(&unmutated[&Effort::Default][test]),
+                price: hunt.cpu.max(usual),
+                hunt,
+            })
         };
-        indices.iter().map(outcome).collect()
+        bugs.into_iter().zip(hunts).map(outcome).collect()
     }
 
     /// Hunts all bugs with one seed. The thorough effort continues the default's search, so it runs only where that has missed.
-    pub fn score(&self, efforts: &[Effort], seed: u64, unmutated: &[Hunt]) -> Result<Outcomes> {
+    pub fn score(&self, efforts: &[Effort], seed: u64, unmutated: &Unmutated) -> Result<Outcomes> {
         let mut outcomes = Outcomes::new();
         for &effort in efforts {
-            let search = Search {
-                effort,
-                seed,
-                without: None,
-            };
-            let all = Vec::from_iter(0..self.bugs.len());
+            let hunt = |indices: &[usize]| self.hunt_bugs(indices, (effort, seed, None), unmutated);
             let results = match outcomes.get(&Effort::Default).filter(|_| effort == Effort::Thorough) {
-                None => self.hunt_bugs(&all, search, unmutated)?,
+                None => hunt(&Vec::from_iter(0..self.bugs.len()))?,
                 Some(default) => {
                     let (missed, mut results) = (missed(default), default.clone());
-                    for (index, outcome) in missed.iter().zip(self.hunt_bugs(&missed, search, unmutated)?) {
+                    results
+                        .iter_mut()
+                        .for_each(|outcome| outcome.price = outcome.price.max(THOROUGH_SECONDS));
+                    for (index, outcome) in missed.iter().zip(hunt(&missed)?) {
                         results[*index] = outcome;
                     }
                     results

@@ -15,7 +15,7 @@ use super::build::{Launch, Places};
 use crate::layout::part;
 
 /// The search time of a test at the thorough effort.
-const THOROUGH_BUDGET: &str = "2s";
+pub const THOROUGH_SECONDS: f64 = 2.0;
 
 /// An effort of `deadheat test`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -43,6 +43,8 @@ pub struct Search<'a> {
     pub seed: u64,
     /// The name of the rule that is turned off.
     pub without: Option<&'a str>,
+    /// Whether each test ends at its first proof. Most of a faulty test's time would go into explaining its bug.
+    pub ends_at_first_proof: bool,
 }
 
 impl Search<'_> {
@@ -51,6 +53,7 @@ impl Search<'_> {
         effort: Effort::Default,
         seed: 1,
         without: None,
+        ends_at_first_proof: false,
     };
 }
 
@@ -146,21 +149,29 @@ pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -
         "--format=json",
         "--output=report.json",
     ]);
-    command
-        .arg(format!("--seed={}", search.seed))
-        .args(match search.effort {
-            Effort::Quick => &["--effort", "quick"][..],
-            Effort::Default => &[],
-            Effort::Thorough => &["--effort", "thorough", "--budget", THOROUGH_BUDGET],
-        });
+    command.arg(format!("--seed={}", search.seed));
+    match search.effort {
+        Effort::Quick => command.arg("--effort=quick"),
+        Effort::Default => &mut command,
+        Effort::Thorough => command.args(["--effort=thorough", &format!("--budget={THOROUGH_SECONDS}s")]),
+    };
     command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin");
     command.envs(search.without.map(|rule| (ablation::VARIABLE, rule)));
+    command.envs(
+        search
+            .ends_at_first_proof
+            .then_some((ablation::FIRST_PROOF_VARIABLE, "1")),
+    );
     let log = directory.join("log");
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(File::create(&log)?);
     let usage = command.current_dir(&directory).spawn()?.wait4()?.rusage;
+    // deadheat says so here if it has repeated the whole suite, which is charged to every test.
+    for line in fs::read_to_string(&log)?.lines() {
+        eprintln!("{name}: {line}");
+    }
     let report = fs::read(directory.join("report.json")).with_context(|| format!("see {}", log.display()))?;
     results(
         serde_json::from_slice(&report)?,

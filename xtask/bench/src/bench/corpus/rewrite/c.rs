@@ -56,25 +56,42 @@ const WAKE_ONE: [(&str, &str); 5] = [
 
 /// Adds the mutants of every function below the root.
 pub(super) fn visit(file: &mut File<'_>, project: &Project, root: Node<'_>) {
-    let mut rules = Rules { file, project };
-    for node in descendants(root) {
-        match node.kind() {
-            "call_expression" => Call::of(node).into_iter().for_each(|call| rules.call(&call)),
-            "declaration" if rules.is_guard(node) => rules.lock(node, node),
-            "if_statement" => rules.split(node),
-            "while_statement" => rules.once(node),
-            "compound_statement" => rules.late(node),
-            _ => {}
-        }
+    let function_synchronises = false;
+    Rules {
+        file,
+        project,
+        function_synchronises,
     }
+    .visit(root);
 }
 
 struct Rules<'a, 'f> {
     file: &'a mut File<'f>,
     project: &'a Project,
+    /// Whether the function that is being visited has a guard, or a call with a role.
+    function_synchronises: bool,
 }
 
 impl Rules<'_, '_> {
+    fn visit(&mut self, node: Node<'_>) {
+        let outer_synchronises = self.function_synchronises;
+        match node.kind() {
+            "function_definition" => {
+                let has_role = |call: Call<'_>| self.role(&call).is_some();
+                let synchronises = |part: Node<'_>| self.is_guard(part) || Call::of(part).is_some_and(has_role);
+                self.function_synchronises = descendants(node).into_iter().any(synchronises);
+            }
+            "call_expression" => Call::of(node).into_iter().for_each(|call| self.call(&call)),
+            "declaration" if self.is_guard(node) => self.lock(node, node),
+            "if_statement" => self.split(node),
+            "while_statement" => self.once(node),
+            "compound_statement" => self.late(node),
+            _ => {}
+        }
+        children(node).into_iter().for_each(|child| self.visit(child));
+        self.function_synchronises = outer_synchronises;
+    }
+
     fn role(&self, call: &Call<'_>) -> Option<Role> {
         let name = self.file.text(call.name);
         if self.project.locks.iter().any(|lock| lock == name) {
@@ -85,11 +102,10 @@ impl Rules<'_, '_> {
     }
 
     fn is_guard(&self, node: Node<'_>) -> bool {
-        let is_local = node.parent().is_some_and(|block| block.kind() == "compound_statement");
-        let kind = node
-            .child_by_field_name("type")
-            .filter(|_| node.kind() == "declaration");
-        is_local && kind.is_some_and(|kind| GUARD.is_match(self.file.text(kind)))
+        let kind = (node.kind() == "declaration").then(|| node.child_by_field_name("type"));
+        // Finding the parent of a node is slow, so that comes last.
+        kind.flatten().is_some_and(|kind| GUARD.is_match(self.file.text(kind)))
+            && node.parent().is_some_and(|block| block.kind() == "compound_statement")
     }
 
     fn call(&mut self, call: &Call<'_>) {
@@ -221,13 +237,8 @@ impl Rules<'_, '_> {
 
     /// Only functions that synchronise are split, so that the others run at their usual speed.
     fn split(&mut self, statement: Node<'_>) {
-        let Some(function) = function_of(statement) else { return };
-        let synchronises =
-            |node: Node<'_>| self.is_guard(node) || Call::of(node).is_some_and(|call| self.role(&call).is_some());
         let is_constexpr = self.file.text(statement).starts_with("if constexpr");
-        if let Some(condition) = condition_of(statement).filter(|_| !is_constexpr)
-            && descendants(function).into_iter().any(synchronises)
-        {
+        if let Some(condition) = condition_of(statement).filter(|_| !is_constexpr && self.function_synchronises) {
             let wrap = wrap(condition.byte_range(), format!("mutant_split({ID}, ("), ") ? 1 : 0)");
             self.file.add(Operator::Split, statement, [wrap]);
         }
@@ -324,10 +335,6 @@ fn expression_of(statement: Node<'_>) -> Option<Node<'_>> {
     children(statement)
         .pop()
         .filter(|_| statement.kind() == "expression_statement")
-}
-
-fn function_of(node: Node<'_>) -> Option<Node<'_>> {
-    ancestors(node).find(|outer| outer.kind() == "function_definition")
 }
 
 /// The expression that an `if` or a `while` tests, unless it declares a variable.
