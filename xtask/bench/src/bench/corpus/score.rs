@@ -14,6 +14,8 @@ use super::suite::{self, Effort, Hunt, Search, THOROUGH_SECONDS};
 /// With fewer tests than this, all languages share one suite, so that no test gets much of a suite's fixed price.
 const TESTS_FOR_SEVERAL_SUITES: usize = 150;
 
+const SAMPLED_BUGS_PER_TEST: usize = 5;
+
 /// A bug, or an unmutated test, with the command that runs it under deadheat.
 pub struct Entry<'a, Label> {
     pub project: &'a Project,
@@ -63,7 +65,19 @@ impl<'a> Selection<'a> {
             }
         }
         if let Some(size) = sample {
-            bugs = fastrand::Rng::with_seed(1).choose_multiple(bugs, size);
+            // Each unmutated test is hunted too, so the sample takes several bugs from each of a few tests.
+            let mut random = fastrand::Rng::with_seed(1);
+            random.shuffle(&mut tests);
+            random.shuffle(&mut bugs);
+            let mut sampled = Vec::new();
+            for test in &tests {
+                sampled.extend(
+                    bugs.extract_if(.., |bug| test.is_test_of(bug))
+                        .take(SAMPLED_BUGS_PER_TEST),
+                );
+            }
+            sampled.truncate(size);
+            bugs = sampled;
             tests.retain(|test| bugs.iter().any(|bug| test.is_test_of(bug)));
         }
         Ok(Selection {
