@@ -35,7 +35,7 @@ mod weak;
 
 pub use crate::options::{Extent, Hunt, HuntError, Options};
 pub use crate::predict::earlier::{Earlier, HandedOn};
-pub(super) use first_runs::{MIN_LIMIT, TEST_TIMEOUT, first_detection, is_usable, require_sites};
+pub(super) use first_runs::{MIN_LIMIT, TEST_TIMEOUT, first_detection, is_usable, require_sites, test_timeout};
 pub(super) use start::{Given, InSuite, Searched, hunt_one};
 pub(super) use verdict::reported;
 

@@ -32,7 +32,9 @@ impl Findings {
             subject.or_note(self.prove_dropped_failure(subject));
             self.conclude_stalls(subject, allowance);
             let has_failure = !self.failures.proven.is_empty() || self.weak.bad.is_some();
-            if has_failure && !ends_at_first_proof() || !(subject.has_enough() && subject.options.is_enough(Verdict::Real)) {
+            if has_failure && !ends_at_first_proof()
+                || !(subject.has_enough() && subject.options.is_enough(Verdict::Real))
+            {
                 self.minimise(subject, allowance, true);
             }
         }

@@ -20,6 +20,14 @@ use std::time::{Duration, Instant};
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same for a test. Unlike other programs it is meant to end, and a stress test can take minutes with detection.
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The time limit of a test's first runs, if the user has given none. The corpus has mutants that never end, and no long tests.
+pub(in crate::session) fn test_timeout() -> Duration {
+    match crate::options::ends_at_first_proof() {
+        true => Duration::from_secs(15),
+        false => TEST_TIMEOUT,
+    }
+}
 /// The lowest limit of later runs. A program that its test command had to kill gets no more.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
 /// The real seconds that one second of a price may take. A slow and busy machine usually needs one to three.
@@ -115,7 +123,7 @@ impl Subject<'_> {
     ) -> Result<Option<Detection>, HuntError> {
         // Only the user's limit and the total budget stop it.
         let usual = if self.deadlines.is_in_suite {
-            TEST_TIMEOUT
+            test_timeout()
         } else {
             DEFAULT_TIMEOUT
         };

@@ -251,7 +251,9 @@ impl<'a> Hunter<'a> {
         let result = work(self);
         self.times.proving = before + begun.elapsed();
         let proof = self.subject.log.first_proof.get();
-        self.first_finding = self.first_finding.or(proof.map(|at| (at, self.findings.phase.schedules)));
+        self.first_finding = self
+            .first_finding
+            .or(proof.map(|at| (at, self.findings.phase.schedules)));
         result
     }
 

@@ -9,7 +9,7 @@ use crate::program::footprint::{Footprint, Footprints};
 use crate::search::summary;
 use crate::session::collector::Collector;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable, require_sites};
+use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable, require_sites, test_timeout};
 use crate::suite::discovery::Executed;
 use crate::suite::native::reason_of;
 use crate::suite::test_case::Test;
@@ -98,7 +98,11 @@ impl FirstRun {
         early: &mut Option<Hunt>,
     ) -> Result<FirstRun, HuntError> {
         let timeout = test.timeout.filter(|_| options.limit.is_none());
-        let limits = [Some(options.limit.unwrap_or(TEST_TIMEOUT)), timeout, common.time_left];
+        let limits = [
+            Some(options.limit.unwrap_or_else(test_timeout)),
+            timeout,
+            common.time_left,
+        ];
         let limit = limits.into_iter().flatten().min().unwrap_or(TEST_TIMEOUT);
         let stage_options = StageOptions {
             limit,

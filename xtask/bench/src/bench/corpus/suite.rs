@@ -17,9 +17,6 @@ use crate::layout::part;
 /// The search time of a test at the thorough effort.
 pub const THOROUGH_SECONDS: f64 = 2.0;
 
-/// By default, a mutant that never ends would take five minutes. No unmutated test needs half of this limit.
-const RUN_LIMIT: &str = "--timeout=15s";
-
 /// An effort of `deadheat test`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Effort {
@@ -152,7 +149,7 @@ pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -
         "--format=json",
         "--output=report.json",
     ]);
-    command.args([&format!("--seed={}", search.seed), RUN_LIMIT]);
+    command.arg(format!("--seed={}", search.seed));
     match search.effort {
         Effort::Quick => command.arg("--effort=quick"),
         Effort::Default => &mut command,
