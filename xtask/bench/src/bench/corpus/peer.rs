@@ -41,7 +41,7 @@ impl Peer {
         }
     }
 
-    /// Its trials for each bug. The weaker peers decide no comparison and miss many bugs, which makes their trials costly.
+    /// The number of trials of this peer for each bug. The weaker peers decide no comparison and miss many bugs, which makes their trials costly.
     pub fn trials(self, language: Language) -> usize {
         if self == Peer::strongest(language) { TRIALS } else { 1 }
     }
