@@ -7,6 +7,7 @@ pub mod install;
 pub mod layout;
 mod llvm_headers;
 pub mod llvm_parts;
+pub mod private_apt;
 pub mod process;
 
 use std::process::ExitCode;

@@ -8,10 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{Outcome, layout, process};
+use crate::{Outcome, layout, private_apt, process};
 
-const SOURCE: &str =
-    "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian sid main\n";
 const NOT_IN_DEBIAN: u32 = 20;
 
 fn variable(major: u32) -> String {
@@ -55,7 +53,7 @@ pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
 
 fn download(major: u32) -> Outcome {
     let work = unpacked(major).with_extension(std::process::id().to_string());
-    fs::create_dir_all(work.join("lists/partial"))?;
+    fs::create_dir_all(&work)?;
     if major == NOT_IN_DEBIAN {
         let mut conda = Command::new("micromamba");
         conda.args([
@@ -76,22 +74,9 @@ fn download(major: u32) -> Outcome {
 }
 
 fn download_from_debian(major: u32, work: &Path) -> Outcome {
-    fs::write(work.join("sources.list"), SOURCE)?;
-    let apt = |arguments: &[&str]| {
-        let mut apt = Command::new("apt-get");
-        for (option, file) in [
-            ("Etc::SourceList", "sources.list"),
-            ("Etc::SourceParts", "none"),
-            ("State::Lists", "lists"),
-            ("Cache", ""),
-        ] {
-            apt.arg(format!("-oDir::{option}={}", work.join(file).display()));
-        }
-        apt.args(["-qq", "-oAcquire::Languages=none"]);
-        process::run(apt.args(arguments).current_dir(work))
-    };
-    apt(&["update"])?;
-    apt(&["download", &format!("llvm-{major}-dev/sid")])?;
+    let apt = || private_apt::command(work, "deb", "sid");
+    process::run(apt()?.arg("update"))?;
+    process::run(apt()?.args(["download", &format!("llvm-{major}-dev/sid")]))?;
     // The static libraries in the package are ten times the size of its headers.
     let unpack = "mkdir root && dpkg-deb --fsys-tarfile llvm-*.deb | tar -x -C root ./usr/include";
     Ok(process::run(

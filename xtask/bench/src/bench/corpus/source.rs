@@ -9,8 +9,6 @@ use anyhow::{Context, Result, ensure};
 
 use super::project::Source;
 
-const DEBIAN: &str =
-    "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main\n";
 const TSAN_23: &str = "compiler-rt23_linux-64=23.1.3";
 
 /// The package managers lock their directories, so one download runs at a time.
@@ -64,22 +62,7 @@ fn debian_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
     if let Ok(archive) = find() {
         return Ok(archive);
     }
-    let apt = |arguments: &[&str]| {
-        let places = [
-            ("Etc::SourceList", "sources.list"),
-            ("Etc::SourceParts", "none"),
-            ("State::Lists", "lists"),
-            ("Cache", ""),
-        ];
-        let options = places.map(|(option, file)| format!("-oDir::{option}={}", downloads.join(file).display()));
-        run(Command::new("apt-get")
-            .arg("-qq")
-            .args(options)
-            .args(arguments)
-            .current_dir(downloads))
-    };
-    fs::create_dir_all(downloads.join("lists/partial"))?;
-    fs::write(downloads.join("sources.list"), DEBIAN)?;
+    let apt = |arguments: &[&str]| run(xtask::private_apt::command(downloads, "deb-src", "trixie")?.args(arguments));
     apt(&["update"])?;
     let (name, _) = package
         .split_once('_')
