@@ -1,7 +1,7 @@
 //! The searches and special rules that a developer can turn off, one at a time, to measure what each is worth.
 //!
-//! `cargo xtask bench corpus ablation` names the rule in [`VARIABLE`]. A hunt without a rule still says that it is complete, so
-//! the variable is no option for users.
+//! `cargo xtask bench corpus ablation` names the rule in [`VARIABLE`]. A hunt without a rule prints a notice but can still be
+//! complete, so the variable is no option for users.
 
 /// The environment variable that names the rule which is off.
 pub const VARIABLE: &str = "DEADHEAT_INTERNAL_ABLATION";

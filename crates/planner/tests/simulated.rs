@@ -2,6 +2,7 @@
 
 use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Observed, Occurrence, Slice, SliceEnd, Source};
+use deadheat_planner::ablation::Rule;
 use deadheat_planner::price::{self, FirstRun, PER_TEST, Pool, SUITE_POOL};
 use deadheat_planner::{
     Cost, Counts, EdgeClass, Effort, Found, Item, Observation, OpenGroup, Origin, Planner, Purse, Reach, RunEnd,
@@ -162,8 +163,13 @@ impl Hunt {
 
 /// Hunts until the planner is finished or the share is spent. A long program has its beginning searched first.
 fn hunt(program: &Program, effort: Effort, share: Option<Cost>) -> Hunt {
+    hunt_without(None, program, effort, share)
+}
+
+fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share: Option<Cost>) -> Hunt {
     let settings = Settings {
         effort,
+        ablated,
         tries: 20,
         switch: 205,
         ..Settings::default()
@@ -388,4 +394,23 @@ fn tried_in_vain(has_failing_race: bool) -> usize {
 #[test]
 fn once_a_race_fails_the_test_its_share_limits_the_tries_that_prove_nothing() {
     assert_eq!((tried_in_vain(false), tried_in_vain(true)), (50, 10));
+}
+
+#[test]
+fn an_ablation_removes_the_runs_of_its_search_and_keeps_the_others() {
+    let kinds = |ablated| {
+        let items = hunt_without(ablated, &short(9), Effort::Normal, None).items;
+        let has = |test: fn(&Item) -> bool| items.iter().any(test);
+        [
+            has(|item| matches!(item, Item::Detect { schedule, .. } if schedule.tests_edges())),
+            has(|item| matches!(item, Item::Random(_))),
+            has(|item| matches!(item, Item::StaleReads { .. })),
+            has(|item| matches!(item, Item::FreedUses(..))),
+        ]
+    };
+    assert_eq!(kinds(None), [true; 4]);
+    let rules = [Rule::EdgeTests, Rule::Random, Rule::StaleReads, Rule::FreedUses];
+    for (position, rule) in rules.into_iter().enumerate() {
+        assert_eq!(kinds(Some(rule)), [0, 1, 2, 3].map(|kind| kind != position), "{rule:?}");
+    }
 }

@@ -17,6 +17,7 @@ use crate::store::Store;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Host, Program, Stage, StageOptions};
 use deadheat_model::Verdict;
+use deadheat_planner::ablation::VARIABLE;
 use deadheat_planner::{Cost, Purse, Settings};
 use deadheat_report::{Notice, Trouble};
 use std::collections::HashSet;
@@ -131,6 +132,9 @@ pub(in crate::session) fn hunt_one(
     };
     subject.note_all(store.warnings.iter().cloned().map(Notice::Text));
     subject.note_all(unusable_suppressions);
+    subject.note_all(ablated().map(|_| {
+        Notice::Text(format!("{VARIABLE} has turned a part of the search off, so this hunt may miss bugs."))
+    }));
     subject.note_all(subject.stage.isolation.limits().map(Notice::Text));
     subject.note_all((!build.debug).then_some(Notice::NoDebugInformation));
     let (first, share, runs) = match suite {
