@@ -144,7 +144,7 @@ mod tests {
             let is_left_out = |name: &&str| jobs.iter().all(|job| job.case.name != *name);
             Vec::from_iter(cases.iter().map(|case| case.name.as_str()).filter(is_left_out))
         };
-        assert_eq!(left_out(&jobs), selection::LONG_EXPLORATIONS);
+        assert_eq!(left_out(&jobs), Vec::from_iter(selection::LONG_CASES.lines()));
         let full = Options::parse(&["--full".into()]).unwrap();
         assert_eq!(left_out(&selection::jobs(&cases, &full)), [""; 0]);
         assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);

@@ -51,6 +51,7 @@ fn cargo(place: &Place, arguments: &[&str]) -> (i32, String) {
 
 /// They share one package, because compiling takes longer than the searches.
 #[test]
+#[ignore = "builds a cargo project several times"]
 fn from_a_new_test_to_a_verified_fix() {
     let place = Place::new("generated-rust");
     place.write(

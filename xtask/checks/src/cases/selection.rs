@@ -47,27 +47,8 @@ const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
 const EXPLORED: [u64; 2] = [1, 3];
 
-/// The longest explorations. `--varied` leaves them out, so that `make test` stays within its time; `make test-full` has them.
-pub(super) const LONG_EXPLORATIONS: [&str; 18] = [
-    "c/inputs/copy_by_snprintf.c",
-    "c/inputs/getopt_long.c",
-    "c/inputs/infeasible.c",
-    "c/inputs/list_by_strsep.c",
-    "c/inputs/named_file.c",
-    "c/inputs/option_by_argp.c",
-    "c/inputs/two_files.c",
-    "c/inputs/two_numbers.c",
-    "cpp/inputs/cli11.cpp",
-    "cpp/inputs/file_stream.cpp",
-    "cpp/inputs/file_stream_libcxx.cpp",
-    "cpp/inputs/hash_map.cpp",
-    "cpp/inputs/hash_map_libcxx.cpp",
-    "cpp/inputs/ordered_map.cpp",
-    "cpp/inputs/standard_input_libcxx.cpp",
-    "cpp/inputs/string_stream_libcxx.cpp",
-    "rust/inputs/file_and_hash_map.rs",
-    "rust/inputs/standard_input.rs",
-];
+/// The longest cases, one in each line. `--varied` leaves them out, so that `make test` stays within its time; `make test-full` has them.
+pub(super) const LONG_CASES: &str = include_str!("../../long-cases.txt");
 
 /// Cases that take as long as ten others. The cross-section and `--smoke` choose others where they can.
 const SLOW: [&str; 7] = [
@@ -186,7 +167,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
         .iter()
         .filter(|c| c.name.contains(&options.filter) && !is_skipped(c))
         .collect();
-    wanted.retain(|case| !options.varied || !LONG_EXPLORATIONS.contains(&case.name.as_str()));
+    wanted.retain(|case| !options.varied || !LONG_CASES.lines().any(|name| name == case.name));
     let section = match options.cross_section || options.varied {
         true => cross_section(&wanted),
         false => Vec::new(),
