@@ -51,7 +51,7 @@ struct Arguments {
     seeds: Vec<u64>,
     /// Use a seeded sample of this many bugs
     #[arg(long, global = true, value_name = "BUGS", num_args = 0..=1, default_missing_value = "24")]
-    sample: Option<usize>,
+    sample: Option<std::num::NonZeroUsize>,
     /// Use only these projects
     #[arg(long, global = true, value_delimiter = ',', value_name = "A,B")]
     projects: Vec<String>,
@@ -96,7 +96,7 @@ fn execute(mut arguments: Arguments) -> Result<()> {
     match arguments.step {
         None => {
             arguments.efforts.sort();
-            let selection = Selection::new(&projects, &places, arguments.sample)?;
+            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
             print!(
                 "{}",
                 report::report(&selection, arguments.half, &arguments.efforts, &arguments.seeds)?
@@ -106,7 +106,7 @@ fn execute(mut arguments: Arguments) -> Result<()> {
             if rules.is_empty() {
                 rules.extend(Rule::ALL.map(|(_, name)| name.to_owned()));
             }
-            let selection = Selection::new(&projects, &places, arguments.sample)?;
+            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
             print!("{}", ablation::report(&selection, &rules, seed)?);
         }
         Some(Step::Try) => Workspace::open_all(&projects, &places, &[Build::Native])?
@@ -144,7 +144,7 @@ impl Arguments {
         for name in &self.projects {
             ensure!(
                 names.contains(&name.as_str()),
-                "`{name}` is none of {}",
+                "`{name}` is no project of the selected half, which has {}",
                 names.join(", ")
             );
         }
