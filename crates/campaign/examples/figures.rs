@@ -93,7 +93,7 @@ fn complete(rows: &[Row]) -> bool {
 fn measure(name: &std::ffi::OsStr) -> Result<Vec<Row>, Box<dyn std::error::Error>> {
     let stage = Stage::new(Program::find(name, Vec::new())?, StageOptions::default())?;
     let rules = Rules::new(0);
-    let baseline = Baseline::take(stage.executor(), 1)?;
+    let baseline = Baseline::take(stage.executor(), 1, false)?;
     let mut phase = PhaseOne::default();
     phase.look(stage.executor(), baseline.hang_yields(&rules.plan), Some(rules.seed))?;
     let shown = Path::new(name)

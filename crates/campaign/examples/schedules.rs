@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut words = std::env::args_os().skip(1);
     let file = words.next().ok_or("usage: schedules PROGRAM [ARGUMENT...]")?;
     let mut stage = Stage::new(Program::find(&file, words.collect())?, StageOptions::default())?;
-    let baseline = Baseline::take(stage.executor(), 1)?;
+    let baseline = Baseline::take(stage.executor(), 1, false)?;
     stage.leave_network(&baseline.run.records);
     stage.serve(&baseline.run.records);
     let hang_yields = baseline.hang_yields(&Plan::new(Mode::Schedule, Policy::Fifo));

@@ -19,6 +19,7 @@ use deadheat_planner::Effort;
 use deadheat_planner::ablation::{self, Rule};
 use deadheat_report::baseline::Baseline;
 use deadheat_report::{Finding, Notice, Report, Suppressions, Trouble};
+use deadheat_wire::plan::Plan;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -44,6 +45,17 @@ pub enum Extent {
     Detect,
     /// Phase 2 alone, for stored suspicions: those with these labels, or all.
     Confirm(Vec<String>),
+    /// The own runs of a verification: one with the schedule of the old finding, and directed runs at [`Options::warnings`].
+    Verify {
+        /// That schedule.
+        schedule: Box<Plan>,
+        /// The runs end after this many scheduling points; 0 if they do not.
+        max_steps: u64,
+    },
+    /// The proofs of what the run of a scenario with this plan has shown, without a further search.
+    Lead(Box<Plan>),
+    /// The proofs of what the beginning of a long test has shown.
+    Beginning,
 }
 
 /// What a hunt may do.
@@ -129,27 +141,14 @@ pub struct Options {
     pub first_scenario: Option<deadheat_wire::scenario::Values>,
     /// The input was generated, so the program may well reject it in every run.
     pub may_fail: bool,
-    /// A run that follows the baseline runs: the schedule of a finding in an earlier build.
-    pub first_schedule: Option<deadheat_wire::plan::Plan>,
-    /// The own runs of a verification end after this many scheduling points; 0 if they do not.
-    pub max_directed_steps: u64,
-    /// The hunt is of one scenario.
-    pub scenario: Option<ScenarioHunt>,
+    /// The request for the one scenario that the hunt is of.
+    pub scenario: Option<deadheat_wire::scenario::Values>,
     /// What the search of a hunt outside a suite may cost. It is then hunted like a test.
     pub share: Option<deadheat_planner::Cost>,
     /// What is stored with the findings, beside the options above.
     pub command_line: CommandLine,
     /// The test that a hunt outside a suite repeats.
     pub test: Option<RememberedTest>,
-}
-
-/// The hunt of one scenario of a generated test.
-#[derive(Clone, Debug)]
-pub struct ScenarioHunt {
-    /// The request for it.
-    pub values: deadheat_wire::scenario::Values,
-    /// A run that has shown something. The hunt then proves that, and searches no further.
-    pub lead: Option<deadheat_wire::plan::Plan>,
 }
 
 /// What a run before the baseline runs showed.
@@ -192,7 +191,7 @@ impl Options {
     /// A hash of all that decides what a search finds, beside the program, its input and the effort.
     pub fn search_settings(&self) -> String {
         // Raise it when the planner or the detector finds more than before.
-        const SEARCH_VERSION: u32 = 11;
+        const SEARCH_VERSION: u32 = 12;
         let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
         let search = (
             self.runs,
@@ -236,11 +235,6 @@ impl Options {
             interrupted: self.interrupted.clone(),
             host: None,
         }
-    }
-
-    /// Whether the hunt only follows the lead of a scenario.
-    pub fn has_lead(&self) -> bool {
-        self.scenario.as_ref().is_some_and(|scenario| scenario.lead.is_some())
     }
 
     /// Whether a finding with this verdict ends the work.

@@ -107,7 +107,7 @@ impl Progress {
     }
 
     /// Says what is known of the candidates from earlier hunts.
-    pub fn known(&self, cases: &[Case]) {
+    pub fn known<'c>(&self, cases: impl IntoIterator<Item = &'c Case>) {
         if let Ok(mut state) = self.state.lock() {
             state.1 = Counts::of(cases);
         }

@@ -311,6 +311,7 @@ impl<'a> Session<'a> {
         if let Some(store) = store.as_ref().filter(|_| !self.unstored.exist) {
             // If the store cannot be written, the findings keep their ids.
             let _ = store.renumber(&mut report, &totals.new_labels);
+            let _ = store.note_reported(&report.findings);
         }
         // A suite has no hash, and stores its own notes.
         if let (Some(store), Ok(program)) = (store, u64::from_str_radix(&report.program.hash, 16)) {

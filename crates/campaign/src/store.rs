@@ -8,6 +8,7 @@ pub mod debugging;
 pub mod replay;
 pub mod token;
 
+pub mod executions;
 mod explorations;
 mod import;
 mod inputs;
@@ -528,50 +529,6 @@ impl Store {
             return Err(StoreError::Unreadable(self.directory.clone().unwrap_or_default(), why));
         }
         Ok(findings)
-    }
-
-    /// The execution that shows the finding with this label, in the program with this hash, or else in the latest.
-    pub fn execution(&self, label: &str, program: Option<u64>) -> Result<Option<Execution>, StoreError> {
-        let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
-        let sql = "SELECT f.program, f.input, f.plan, f.switches, f.schedule_hash, f.meeting
-                   FROM findings f JOIN labels l USING (fingerprint) JOIN inputs i USING (program, input)
-                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY f.program IS ?2 DESC, i.used DESC LIMIT 1";
-        let row = |r: &rusqlite::Row<'_>| -> rusqlite::Result<Result<Execution, String>> {
-            let (plan, switches): (Vec<u8>, Vec<u8>) = (r.get(2)?, r.get(3)?);
-            let number = |at: usize| r.get::<_, i64>(at).map(|n| n as u64);
-            let (program, input, schedule_hash) = (number(0)?, number(1)?, number(4)?);
-            let meeting = r.get(5)?;
-            let read = || -> Result<Execution, String> {
-                Ok(Execution {
-                    program,
-                    input,
-                    plan: released::decode_plan(&plan).map_err(|e| e.to_string())?,
-                    switches: postcard::from_bytes(&switches).map_err(|e| e.to_string())?,
-                    schedule_hash,
-                    meeting,
-                })
-            };
-            Ok(read())
-        };
-        let found = self
-            .connection
-            .query_row(sql, params![number, program.map(key)], row)
-            .optional()?;
-        found
-            .transpose()
-            .map_err(|why| StoreError::Execution(label.into(), why))
-    }
-
-    /// The finding that [`Store::execution`] shows under this label.
-    pub fn shown(&self, label: &str, program: Option<u64>) -> Result<Option<Finding>, StoreError> {
-        let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
-        let sql = "SELECT f.body FROM findings f JOIN labels l USING (fingerprint) JOIN inputs i USING (program, input)
-                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY f.program IS ?2 DESC, i.used DESC LIMIT 1";
-        let body: Option<String> = self
-            .connection
-            .query_row(sql, params![number, program.map(key)], |r| r.get(0))
-            .optional()?;
-        Ok(body.and_then(|b| serde_json::from_slice(b.as_bytes()).ok()))
     }
 
     /// Keeps a candidate, for `confirm`.

@@ -37,6 +37,8 @@ pub struct Baseline {
     pub dying_children: usize,
     /// Whether freed blocks are overwritten in the runs that confirm; not where ordinary runs would end otherwise.
     pub poison: bool,
+    /// Whether the program is a test, which is expected to end.
+    pub must_end: bool,
     /// The last `fifo` run that ended.
     pub run: Run,
     /// Its plan.
@@ -72,6 +74,7 @@ impl Baseline {
             opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
             dying_children: 0,
             poison: true,
+            must_end: false,
             run: first.clone(),
             fifo_plan: plans::baseline().with_ending(ending),
         }
@@ -113,8 +116,8 @@ impl Baseline {
     }
 
     /// Makes the ordinary runs, so many under `fifo`.
-    pub fn take(executor: Executor<'_>, fifo_runs: usize) -> Result<Baseline, RunError> {
-        let first = ending::FirstRuns::take(executor, fifo_runs)?;
+    pub fn take(executor: Executor<'_>, fifo_runs: usize, must_end: bool) -> Result<Baseline, RunError> {
+        let first = ending::FirstRuns::take(executor, fifo_runs, must_end)?;
         let (mut plan, mut runs, native) = (first.plan, first.fifo, first.native);
         let end = Outcome::of(&native);
         let as_native = |run: &Run| Outcome::of(run).alike(&end);
@@ -164,6 +167,7 @@ impl Baseline {
             same_files: executor.isolation.same_files(),
             dying_children: executor.ordinary_ends.most(),
             poison: plan.poison,
+            must_end,
             opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
             run,
             fifo_plan: plan,
@@ -330,8 +334,9 @@ fn fifo(executor: Executor<'_>, plan: &Plan, number: usize) -> Result<Vec<Run>, 
     for _ in 0..number {
         let mut run = executor.run(plan)?;
         ready(&run)?;
-        executor.freed_uses.learn(plan, &mut run.records);
+        executor.freed_uses.learn(&mut run.records);
         executor.ordinary_ends.learn(&mut run);
+        executor.submit(plan, &run);
         runs.push(run);
         // A run that does not end is not waited for again.
         if executor.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
@@ -384,6 +389,7 @@ mod tests {
             poison: true,
             opaque_libraries: vec![],
             run: Run::default(),
+            must_end: false,
             fifo_plan: Baseline::plan(),
         }
     }

@@ -11,19 +11,20 @@
 //! A switch by which a thread that could go on loses the turn is a preemption; the others choose who goes on where one
 //! waits.
 
+mod assumption;
 mod attempts;
 mod stall;
 mod story;
 mod waiters;
 mod window;
 
-pub use crate::outcome::shown::{Story, Swap};
+pub use crate::outcome::story::{Story, Swap};
 pub use crate::run::plans::walk;
 pub use story::averted;
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
-use crate::outcome::ends::stalled::is_stalled_failure;
+use crate::outcome::stall::is_stalled_failure;
 use crate::run::plans::{deviations, with};
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
@@ -33,8 +34,9 @@ use crate::verdict::deadlock::is_at;
 use crate::verdict::hang;
 use crate::verdict::judge::with_torn;
 use crate::verdict::orders;
+use crate::verdict::proof::{Proof, repeat_traced};
 use attempts::{Attempts, targets};
-use deadheat_model::Harm;
+use deadheat_model::{Evidence, Harm};
 use deadheat_wire::plan::{CyclePlace, Deviation, Plan, Switch, Targets};
 use deadheat_wire::record::{Meeting, Step};
 use story::{of_meeting, of_switch};
@@ -115,18 +117,17 @@ fn retain(
 /// A minimised execution and its story.
 #[derive(Clone, Debug)]
 pub struct Minimal {
-    /// Its plan.
-    pub plan: Plan,
-    /// The execution.
-    pub run: Run,
-    /// Hash of its schedule.
-    pub hash: u64,
-    /// The meeting that shows the pair, if it is one that does.
-    pub meeting: Option<u32>,
-    /// The execution with that meeting resolved the other way.
-    pub other: Option<Run>,
+    /// The execution. Its meeting is set if it shows a pair.
+    pub proof: Proof,
     /// Its events.
     pub story: Story,
+}
+
+impl From<Minimal> for Proof {
+    fn from(Minimal { mut proof, story }: Minimal) -> Proof {
+        proof.story = Some(story);
+        proof
+    }
 }
 
 /// Minimises runs of one program.
@@ -194,13 +195,35 @@ impl Minimiser<'_> {
             kept = vec![one];
         }
         while self.detour(&mut attempts, &mut kept)? {}
+        if self.averts && let [only] = &mut kept[..] {
+            self.postpone(&mut attempts, only)?;
+        }
         let minimal = self.told(&mut attempts, &kept)?;
-        if let Some(failing) = minimal.as_ref().filter(|minimal| minimal.meeting.is_none())
+        if let Some(failing) = minimal.as_ref().filter(|minimal| minimal.proof.meeting.is_none())
             && self.leave_harness(&mut attempts, &mut kept, failing)?
         {
             return Ok(self.told(&mut attempts, &kept)?.or(minimal));
         }
         Ok(minimal)
+    }
+
+    /// Moves a preemption that averts a failure to the last point at which it still does. An earlier one only delays its thread, at
+    /// an operation that has no part in the failure.
+    fn postpone(&self, attempts: &mut Attempts<'_>, preemption: &mut Deviation) -> Result<(), RunError> {
+        let (mut distance, mut grows) = (u64::from(!preemption.waits), true);
+        while distance > 0 && attempts.longer() && !(self.stop)() {
+            let later = Deviation {
+                point: preemption.point + distance,
+                ..*preemption
+            };
+            let averts = attempts.run(&[later])?.is_some();
+            if averts {
+                *preemption = later;
+            }
+            grows &= averts;
+            distance = if grows { 2 * distance } else { distance / 2 };
+        }
+        Ok(())
     }
 
     /// Of few switches, leaves out two that only make up for each other, or joins two in a row; whether there were such.
@@ -326,48 +349,38 @@ impl Minimiser<'_> {
     /// The minimal run once more with its events, if it repeats, and with the decisive events swapped.
     fn told(&self, attempts: &mut Attempts<'_>, kept: &[Deviation]) -> Result<Option<Minimal>, RunError> {
         attempts.left = attempts.left.max(1);
-        let Some(mut run) = attempts.run(kept)? else {
-            return Ok(None);
-        };
-        let Some(hash) = run.records.schedule_hash() else {
+        let Some(run) = attempts.run(kept)? else {
             return Ok(None);
         };
         let plan = with(&attempts.plan, kept);
-        if Outcome::of(&run) == Outcome::Hang && !hang::lasts(self.executor, &plan, &run)? {
+        if Outcome::of(&run) == Outcome::Hang && hang::lasts(self.executor, &plan, &run)? != Some(true) {
             return Ok(None);
         }
-        let traced = Plan {
-            trace: true,
-            ..plan.clone()
+        let repeated = repeat_traced(self.executor, &plan, &run)?.filter(|repeated| attempts.showing.by(&repeated.again));
+        let proven = repeated.and_then(|repeated| Some((repeated.proof(Evidence::Happened, |_| false)?, repeated.again)));
+        let Some((mut proof, again)) = proven else {
+            return Ok(None);
         };
-        let again = self.executor.run(&traced)?;
-        if again.records.schedule_hash() != Some(hash) || !attempts.showing.by(&again) {
-            return Ok(None);
-        }
         // Only a traced run is sure to know the heap blocks of its locks.
-        for (process, traced) in run.records.processes.iter_mut().zip(&again.records.processes) {
+        for (process, traced) in proof.run.records.processes.iter_mut().zip(&again.records.processes) {
             process.objects.extend(traced.objects.clone());
         }
         let mut minimal = Minimal {
             story: Story::of(&again, attempts.showing.process(&run), attempts.made + 1),
-            plan,
-            run,
-            hash,
-            meeting: None,
-            other: None,
+            proof,
         };
         let (pair, harms) = match attempts.showing {
             Showing::Meets(pair) => (pair, false),
             Showing::MeetsAndEnds(pair, _) => (pair, true),
             _ => {
                 self.leave_out(attempts, kept, &again, &mut minimal)?;
-                minimal.story.ready = self.ready_threads(&minimal.plan, &minimal.run)?;
+                minimal.story.ready = self.ready_threads(&minimal.proof.plan, &minimal.proof.run)?;
                 return Ok(Some(minimal));
             }
         };
         self.turn(attempts, pair, harms, &mut minimal)?;
         // Harm is laid to an order only if the other one is clean.
-        if harms && minimal.other.is_none() {
+        if harms && minimal.proof.other.is_none() {
             return Ok(None);
         }
         Ok(Some(minimal))
@@ -388,22 +401,22 @@ impl Minimiser<'_> {
         harms: bool,
         minimal: &mut Minimal,
     ) -> Result<(), RunError> {
-        minimal.meeting = meetings(pair, &minimal.run).next().map(|m| m.number);
-        if let Some(torn) = meetings(pair, &minimal.run).find(|m| m.torn) {
-            let other = self.executor.run(&with_torn(&minimal.plan, false))?;
+        minimal.proof.meeting = meetings(pair, &minimal.proof.run).next().map(|m| m.number);
+        if let Some(torn) = meetings(pair, &minimal.proof.run).find(|m| m.torn) {
+            let other = self.executor.run(&with_torn(&minimal.proof.plan, false))?;
             if let (Some(outcome), true) = (self.clean(&other), harms) {
                 // The read of the one came before what the other did.
                 let early = Meeting {
                     arriving_first: !torn.arriving_first,
                     ..torn.record.clone()
                 };
-                minimal.meeting = Some(early.number);
-                minimal.other = Some(other);
+                minimal.proof.meeting = Some(early.number);
+                minimal.proof.other = Some(other);
                 minimal.story.swap = of_meeting(&minimal.story.steps, &early, outcome);
             }
             return Ok(());
         }
-        for meeting in orders::ends(pair, &minimal.run).into_iter().rev() {
+        for meeting in orders::ends(pair, &minimal.proof.run).into_iter().rev() {
             // Without harm any way to go on will do.
             let ends_badly = |run: &Run| self.clean(run).is_none();
             let asked = harms.then_some(cause::Asked {
@@ -414,26 +427,26 @@ impl Minimiser<'_> {
                 self.executor,
                 &attempts.plan,
                 pair,
-                &minimal.run,
+                &minimal.proof.run,
                 meeting,
                 asked.as_ref(),
             )?;
             let (other, turned) = match swapped {
                 Some(other) => (other, true),
                 None => {
-                    let plan = orders::plan(&attempts.plan, &minimal.run, meeting, !meeting.arriving_first, false);
+                    let plan = orders::plan(&attempts.plan, &minimal.proof.run, meeting, !meeting.arriving_first, false);
                     let other = self.executor.run(&plan)?;
-                    let resolved = orders::resolved(&other, &minimal.run, meeting);
+                    let resolved = orders::resolved(&other, &minimal.proof.run, meeting);
                     (other, resolved.is_some_and(|first| first != meeting.arriving_first))
                 }
             };
             // Where all ordinary runs end like this one, that is no harm by itself.
             let clean = self
                 .clean(&other)
-                .filter(|end| !harms || !end.alike(&Outcome::of(&minimal.run)));
+                .filter(|end| !harms || !end.alike(&Outcome::of(&minimal.proof.run)));
             if turned && (clean.is_some() || !harms) {
-                minimal.meeting = Some(meeting.number);
-                minimal.other = Some(other);
+                minimal.proof.meeting = Some(meeting.number);
+                minimal.proof.other = Some(other);
                 if let Some(outcome) = clean.filter(|_| harms) {
                     minimal.story.swap = of_meeting(&minimal.story.steps, meeting, outcome);
                 }
@@ -464,7 +477,9 @@ impl Minimiser<'_> {
             let process = traced.records.processes.iter().position(|p| p.name == needed.process);
             let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
             story.swap = of_switch(&story, needed, outcome, &|step| (self.is_harness)(traced, story.process, step));
-            let is_better = minimal.story.swap.is_none() || rank(&story) > rank(&minimal.story);
+            // An earlier preemption that has left the other thread's step pending may explain more.
+            let replaces = minimal.story.swaps_pending_steps() && story.is_unserialisable() && rank(&story).0;
+            let is_better = minimal.story.swap.is_none() || replaces || rank(&story) > rank(&minimal.story);
             let is_final = rank(&story).0;
             if is_better && story.is_unserialisable() {
                 story.window = self.window(&attempts.plan, kept, n, &story)?;
@@ -475,7 +490,7 @@ impl Minimiser<'_> {
                 passing = Some((without, other.records.schedule_hash()));
             }
             clean += usize::from(is_final);
-            if is_final && minimal.story.is_unserialisable() || clean == DECISIVE {
+            if is_final && minimal.story.is_unserialisable() && !minimal.story.swaps_pending_steps() || clean == DECISIVE {
                 break;
             }
         }

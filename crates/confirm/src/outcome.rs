@@ -1,12 +1,14 @@
 //! How a run ended, in the terms by which harm is judged.
 
 pub mod bad_end;
-pub mod ends;
+pub mod failed_checks;
 pub mod freed_use;
-pub mod misuse;
+pub mod log;
 pub(crate) mod ordinary_ends;
 pub mod panic;
-pub mod shown;
+pub mod sign;
+pub mod stall;
+pub mod story;
 
 use crate::outcome::freed_use::FreedUsePlace;
 use crate::run::client::ClientEnd;
@@ -292,6 +294,7 @@ mod tests {
             client: None,
             objection: None,
             judgement: None,
+            is_overdue: false,
             records: Records::default(),
             end,
             stdout: Output::default(),

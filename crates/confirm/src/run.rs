@@ -13,7 +13,7 @@ pub(crate) mod network;
 pub mod oracle;
 pub(crate) mod output;
 pub mod per_file;
-pub(crate) mod plans;
+pub mod plans;
 pub mod pool;
 pub(crate) mod prepared;
 pub(crate) mod processes;
@@ -148,6 +148,8 @@ pub struct Run {
     pub objection: Option<String>,
     /// What the test's harness says, if it has rules that could decide against the exit status.
     pub judgement: Option<Judgement>,
+    /// It was stopped or cut, and had gone on for far longer than the runs that ended.
+    pub is_overdue: bool,
 }
 
 impl Run {

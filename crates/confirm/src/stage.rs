@@ -31,9 +31,8 @@ pub use scenarios::{Executed, GeneratedTest};
 use serving::Serving;
 use shared_files::SharedFiles;
 
-use crate::outcome::ends::{Ends, Note};
 use crate::outcome::freed_use::OrdinaryUses;
-use crate::outcome::misuse::Sightings;
+use crate::outcome::log::Log;
 use crate::outcome::ordinary_ends::OrdinaryEnds;
 use crate::run::asleep::Sleep;
 use crate::run::client::{Client, Peer, Place};
@@ -43,6 +42,7 @@ use crate::run::isolation::Isolation;
 use crate::run::network;
 use crate::run::oracle::Oracle;
 use crate::run::output::{Growing, Output};
+use crate::run::plans;
 use crate::run::prepared::Prepared;
 use crate::run::program::Program;
 use crate::run::records::Records;
@@ -110,16 +110,12 @@ pub struct Stage {
     /// Runs are stopped at this moment, whatever their limit.
     deadline: Mutex<Option<Instant>>,
     runs: AtomicU64,
-    /// How the controlled ones ended.
-    pub ends: Ends,
     /// Uses of freed blocks that ordinary runs show.
     pub freed_uses: OrdinaryUses,
     /// Ends of child processes that ordinary runs show.
     pub ordinary_ends: OrdinaryEnds,
     /// End and standard output of the first run, to which others are compared.
     expected: OnceLock<(End, Output)>,
-    /// The records of the first run that the time limit stopped after it had recorded where its threads were.
-    pub first_stopped: OnceLock<Records>,
     /// The duration of the longest run that ended by itself.
     longest_micros: AtomicU64,
     shared_files: SharedFiles,
@@ -136,8 +132,6 @@ pub struct Stage {
     scratch: Arc<Scratch>,
     /// The modules with sites that runs had so far: a module has one number in all of them.
     modules: Arc<Mutex<Vec<Module>>>,
-    /// Misuses of synchronisation that the runs showed.
-    pub(crate) misuses: Mutex<Sightings>,
     /// Runs that were asked whether they hang for good.
     pub(crate) hangs: Mutex<Hangs>,
     /// The code, files and variables that the runs used.
@@ -208,11 +202,9 @@ impl Stage {
             limit_after_stop_ms: AtomicU64::new(u64::MAX),
             deadline: Mutex::default(),
             runs: AtomicU64::new(0),
-            ends: Ends::default(),
             freed_uses: OrdinaryUses::default(),
             ordinary_ends: OrdinaryEnds::default(),
             expected: OnceLock::new(),
-            first_stopped: OnceLock::new(),
             longest_micros: AtomicU64::new(0),
             shared_files: SharedFiles::default(),
             number: STAGES.fetch_add(1, Ordering::Relaxed),
@@ -222,7 +214,6 @@ impl Stage {
             host,
             scratch,
             modules,
-            misuses: Mutex::default(),
             hangs: Mutex::default(),
             usage: Mutex::default(),
             variables: Mutex::default(),
@@ -308,16 +299,6 @@ impl Stage {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Sightings of misuses that were not kept for want of room.
-    pub fn misuses_cut(&self) -> u64 {
-        self.misuses.lock().map_or(0, |misuses| misuses.cut())
-    }
-
-    /// Whether a run that hung was found to hang for good.
-    pub fn hangs_for_good(&self) -> bool {
-        self.hangs.lock().is_ok_and(|hangs| hangs.values().any(|lasts| *lasts))
-    }
-
     /// Whether the user wants to stop.
     pub fn interrupted(&self) -> bool {
         self.options.interrupted.load(Ordering::Relaxed)
@@ -334,29 +315,34 @@ impl Stage {
 
     /// A run from whose records nothing is left out.
     fn run_whole(&self, plan: &Plan) -> Result<Run, RunError> {
-        self.controlled(plan, &self.given(plan), Begin::FromScratch)
+        self.controlled(&self.given(plan), Begin::FromScratch)
     }
 
     /// Learns the uses of freed blocks that the baseline's schedule shows at this plan's targets, the start-up included.
-    pub(crate) fn learn_ordinary_uses(&self, plan: &Plan) -> Result<(), RunError> {
+    fn learn_ordinary_uses(&self, plan: &Plan, log: Option<&Log>) -> Result<(), RunError> {
         if let Some(ordinary) = self.freed_uses.question(plan) {
-            self.freed_uses
-                .learn(&ordinary, &mut self.run_whole(&ordinary)?.records);
+            let mut run = self.run_whole(&ordinary)?;
+            self.ordinary_ends.set_apart(&mut run.records);
+            self.freed_uses.learn(&mut run.records);
+            log.iter().for_each(|log| log.submit(&ordinary, &run));
         }
         Ok(())
     }
 
-    fn run_with(&self, plan: &Plan, given: Plan, begin: Begin) -> Result<Run, RunError> {
+    fn run_with(&self, plan: &Plan, given: Plan, begin: Begin, log: Option<&Log>) -> Result<Run, RunError> {
         let _turn = self.shared_files.take_turn();
-        let mut run = self.controlled(plan, &given, begin)?;
+        let mut run = self.controlled(&given, begin).inspect_err(|error| match (error, log) {
+            (RunError::Cut(run), Some(log)) if run.is_overdue => log.submit(plan, run),
+            _ => {}
+        })?;
         self.ordinary_ends.set_apart(&mut run.records);
-        self.freed_uses.leave_out(&mut run.records);
+        self.freed_uses.set_apart(&mut run.records);
         if !run.records.freed_uses.is_empty() {
-            self.learn_ordinary_uses(plan)?;
-            self.freed_uses.leave_out(&mut run.records);
+            self.learn_ordinary_uses(plan, log)?;
+            self.freed_uses.set_apart(&mut run.records);
         }
         self.check_shared_files(&run)?;
-        self.ends.note(Note::of(plan, &run, || self.visible(&run)));
+        log.iter().for_each(|log| log.add_run(plan, &run, || self.visible(&run)));
         Ok(run)
     }
 
@@ -370,7 +356,7 @@ impl Stage {
         }
     }
 
-    fn controlled(&self, plan: &Plan, given: &Plan, begin: Begin) -> Result<Run, RunError> {
+    fn controlled(&self, given: &Plan, begin: Begin) -> Result<Run, RunError> {
         let mut run = match self.after_start_up(given, begin)? {
             Some(run) => {
                 self.runs.fetch_add(1, Ordering::Relaxed);
@@ -387,24 +373,22 @@ impl Stage {
         }
         // The end of the budget also cuts ordinary runs.
         let is_stuck = !self.past_deadline() || micros / STUCK_FACTOR > self.longest_micros.load(Ordering::Relaxed);
-        if run.end == End::Stopped(StopReason::TimeLimit) && run.records.snapshot.is_some() && is_stuck {
-            self.first_stopped.get_or_init(|| run.records.clone());
-        }
+        run.is_overdue = run.end == End::Stopped(StopReason::TimeLimit) && is_stuck;
         self.note_usage(&run);
         self.note_variables(&run.records);
         let limit = given.extension.third.max_cost;
         if limit > 0 && run.records.ended_early && run.records.cost(given.mode.detects()) >= limit {
+            run.is_overdue = plans::is_runaway(given, &run);
             return Err(RunError::Cut(run.into()));
-        }
-        if let Ok(mut misuses) = self.misuses.lock() {
-            misuses.note(plan, &run);
         }
         // The runtime notes how a run ends; where it gives up before it can, its exit status alone tells.
         let refused = match &run.records.ended {
             Some(ended) => ended.how == deadheat_wire::record::EndKind::Refused,
             None => run.end == End::Exit(REFUSED) && run.stderr.text().contains("deadheat: "),
         };
-        if refused {
+        // A framework that jumps out of a failed check in another thread leaves two threads on one stack, with the runtime's frames.
+        let has_crashed = || run.stderr.text().contains("the runtime failed") && crate::outcome::failed_checks::has_message(&run);
+        if refused && !has_crashed() {
             let notices: Vec<String> = run
                 .records
                 .notices
@@ -545,9 +529,10 @@ impl Stage {
             client: None,
             objection,
             judgement,
+            is_overdue: false,
         })
     }
 }
 
 /// Of schedules that were stopped as hangs, by hash, and the bound: whether they last.
-pub(crate) type Hangs = BTreeMap<(u64, u64), bool>;
+pub(crate) type Hangs = BTreeMap<(u64, u64), Option<bool>>;

@@ -168,8 +168,10 @@ int main"#;
     let source = ORDER.replace("int main", disturbed).replace("ROUNDS", "2");
     place.build("order", &source.replace("assert(CHECK)", "return is_disturbed()"));
     if is_supported(&place) {
-        let (status, printed) = counted(&mut place.tool(&["hunt", "--", "./order"]));
-        assert!(status == 0 && !printed.contains("the work is repeated"), "{printed}");
+        let (status, printed) = counted(&mut place.tool(&["hunt", "-j", "1", "--", "./order"]));
+        // A later worker's first run fails too, outside the sample. No fresh process repeats that, so it stays unproven.
+        assert!(status == 3 && printed.contains("1 failure not proven"), "{printed}");
+        assert!(!printed.contains("the work is repeated"), "{printed}");
         assert!(printed.contains("of the sampled runs in place differed"), "{printed}");
         assert!(count(&printed, "in place") > 10, "{printed}");
     }

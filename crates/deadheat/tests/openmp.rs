@@ -62,7 +62,9 @@ fn a_run_leaves_no_registration_file() {
     let place = Place::new("openmp-registration");
     place.build_with("cc", "registered.c", REGISTERED, &["-O1", "-fopenmp"]);
     let (status, told) = place.run(&["hunt", "--", "./registered"]);
-    assert_eq!(status, 0, "{told}");
+    // The native run has the file, so it alone fails.
+    assert!(status == 3 && told.contains("the native run failed"), "{told}");
+    assert!(told.contains("nothing real found") && !told.contains("a run failed") && !told.contains("baseline run"), "{told}");
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub enum Known {
     LockSlowPath,
     /// The beginnings of such names in prebuilt libraries, which call a lock by its public function.
     LibraryLock,
+    /// Parts of the names of functions in which a library's semaphore waits.
+    Semaphore,
     /// Parts of the names of functions that take a lock only if it is free.
     TryLock,
     /// The functions of the C library that start a process or a thread.
@@ -97,6 +99,7 @@ impl Known {
                 "lock_shared_slow", "LockSlow",
             ],
             Known::LibraryLock => &["g_mutex_lock", "QBasicMutex::lock"],
+            Known::Semaphore => &["semaphore", "Semaphore"],
             Known::TryLock => &["try_lock", "trylock", "TryLock", "tryLock", "try_read", "try_write", "try_acquire"],
             Known::StartUp => &["_start", "start_thread", "__libc_start_main", "clone", "clone3"],
         }

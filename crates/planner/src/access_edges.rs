@@ -5,16 +5,16 @@
 use crate::effort::{Allowance, BATCH, Settings};
 use crate::item::{Choice, Item, Observation, RandomRun, RunEnd};
 use crate::schedules::{FIXED, Schedules};
-use crate::search::{Context, Search};
+use crate::search::{Allowances, Context, Others, Progress, Search, View};
 use deadheat_model::cost::Cost;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(crate) struct AccessEdges {
     /// The runs whose results are known.
-    pub runs: u32,
+    runs: u32,
     /// One of them has failed.
-    pub has_failed: bool,
+    has_failed: bool,
     /// The statements that the first run of `schedules` has watched. With others, the recorded time slices no longer fit.
     statements: usize,
     schedules: Option<Schedules>,
@@ -24,15 +24,36 @@ pub(crate) struct AccessEdges {
 }
 
 impl Search for AccessEdges {
+    fn weight(&self, _: &View) -> u64 {
+        8
+    }
+
+    fn allowance(&self, of: &Allowances) -> Allowance {
+        of.watching
+    }
+
+    fn detects(&self) -> bool {
+        false
+    }
+
+    fn inform(&self, runs: u32, others: &mut Others) {
+        others.runs += runs;
+        others.has_failed |= self.has_failed;
+    }
+
+    fn add_coverage(&self, _: &Context<'_>, progress: &mut Progress) {
+        progress.random_runs += self.runs;
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
-        let Context { settings, found, .. } = *context;
+        let Context { settings, view, .. } = *context;
         let allowance = std::cmp::min_by_key(context.allowance, settings.allowance(self.price), |one| one.runs());
-        self.limit = settings.optional(runs(allowance, found.races));
-        if self.has_failed || self.limit <= FIXED.max(self.runs) {
+        self.limit = settings.optional(runs(allowance, view.races));
+        if !context.seeks_failures() || self.limit <= FIXED.max(self.runs) {
             return Vec::new();
         }
         let item = |schedule| Item::Random(RandomRun::new(context.scope, schedule));
-        if std::mem::replace(&mut self.statements, found.watched_statements) != found.watched_statements {
+        if std::mem::replace(&mut self.statements, view.watched_statements) != view.watched_statements {
             return vec![item(Choice::Baseline)];
         }
         let Some(schedules) = self

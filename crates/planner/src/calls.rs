@@ -7,23 +7,35 @@ use crate::effort::Settings;
 use crate::frontier::{Frontier, Test};
 use crate::item::{Choice, Item, Observation, RandomRun};
 use crate::schedules::Schedule;
-use crate::search::{Context, Search};
+use crate::search::{Context, Progress, Search, View};
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(crate) struct CallEdges {
-    pub frontier: Frontier,
+    frontier: Frontier,
     /// That of the run under way.
     test: Test,
     runs: u32,
 }
 
 impl Search for CallEdges {
+    fn weight(&self, _: &View) -> u64 {
+        2
+    }
+
+    fn add_coverage(&self, context: &Context<'_>, progress: &mut Progress) {
+        if !context.others.has_made_all {
+            let calls = self.frontier.coverage();
+            progress.untested += calls.edges - calls.tested();
+            progress.edges.add(&calls);
+        }
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         let frontier = &mut self.frontier;
         let is_affordable = self.runs < context.allowance.runs();
         let test = match self.runs {
-            _ if !context.traits.can_enumerate || context.found.has_finding => None,
+            _ if !context.traits.can_enumerate || context.view.fails_test || context.others.has_made_all => None,
             runs if runs >= context.settings.optional(u32::MAX) => None,
             0 => Some(Test::default()),
             _ => frontier

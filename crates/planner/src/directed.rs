@@ -4,12 +4,15 @@
 //! object gets all its tries at once: they look for the failure that makes it a good finding.
 
 use crate::effort::{Allowance, BATCH, Settings, Tries};
-use crate::item::{Item, Observation};
-use crate::search::{Context, Found, OpenGroup, Search};
+use crate::item::{Item, Scope};
+use crate::search::{Allowances, Context, OpenGroup, Search, View};
 use deadheat_model::cost::Cost;
 
 /// The tries of an urgent candidate that count as its proof. A true race usually shows in them.
 const PROOF_TRIES: u32 = 2;
+
+/// The weight of directed runs among the searches.
+pub(crate) const WEIGHT: u64 = 4;
 
 /// See the module.
 #[derive(Debug)]
@@ -24,21 +27,21 @@ pub(crate) struct Directed {
 
 impl Directed {
     /// The allowance of runs that watch the statements of the proven races.
-    pub fn allowance(&self, found: &Found) -> Allowance {
-        self.settings.allowance(self.price.max(found.proof_cost))
+    pub fn proof_allowance(&self, view: &View) -> Allowance {
+        self.settings.allowance(self.price.max(view.proof_cost))
     }
 
     /// The limits of a candidate's tries.
-    pub fn tries(&self, found: &Found) -> Tries {
-        let unproven = (self.settings.allowance(self.price), found.unproven);
-        self.settings.tries(unproven, self.allowance(found))
+    pub fn tries(&self, view: &View) -> Tries {
+        let unproven = (self.settings.allowance(self.price), view.unproven);
+        self.settings.tries(unproven, self.proof_allowance(view))
     }
 
     /// The tries that belong to proofs. With `only_proven`, no further race is attempted.
     pub fn proofs(&self, context: &Context<'_>, only_proven: bool) -> Vec<Item> {
         // Beside unseen code, only a meeting proves an unordered race. Such races share the runs of one allowance.
         let needs_meeting = |group: &OpenGroup| group.is_unordered && !group.is_proven && !group.is_shared;
-        let count = context.found.open.iter().filter(|group| needs_meeting(group)).count() as u32;
+        let count = context.view.open.iter().filter(|group| needs_meeting(group)).count() as u32;
         let shared = |max: u32| context.allowance.at_most(max.saturating_mul(count)) / count;
         self.batch(context, |group, max| match group {
             OpenGroup { is_leading: true, .. } => max,
@@ -55,7 +58,7 @@ impl Directed {
 
     /// `until` gives the tries that a group is to have, from its maximum.
     fn batch(&self, context: &Context<'_>, until: impl Fn(&OpenGroup, u32) -> u32) -> Vec<Item> {
-        let usual = self.tries(context.found);
+        let usual = self.tries(context.view);
         let item = |(index, group): (usize, &OpenGroup)| {
             let max = match group.is_shared && !group.is_proven {
                 true => context.allowance.at_most(usual.max).max(1),
@@ -69,15 +72,30 @@ impl Directed {
                 tries: Tries { max, ..usual },
             })
         };
-        let groups = context.found.open.iter().enumerate();
+        let groups = context.view.open.iter().enumerate();
         groups.filter_map(item).take(BATCH as usize).collect()
     }
 }
 
 impl Search for Directed {
+    fn weight(&self, _: &View) -> u64 {
+        WEIGHT
+    }
+
+    fn allowance(&self, of: &Allowances) -> Allowance {
+        of.directed
+    }
+
+    fn detects(&self) -> bool {
+        false
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        if context.scope != Scope::Whole {
+            return Vec::new();
+        }
         let step = if self.tries_singly { 1 } else { u32::MAX };
-        let least = context.found.open.iter().map(|group| group.tries).min().unwrap_or(0);
+        let least = context.view.open.iter().map(|group| group.tries).min().unwrap_or(0);
         let round = (2 * least).max(PROOF_TRIES);
         let mut items = self.batch(context, |group, max| {
             max.min(round).min(group.tries.saturating_add(step))
@@ -86,7 +104,4 @@ impl Search for Directed {
         items.truncate(if self.tries_singly { 1 } else { items.len() });
         items
     }
-
-    /// The results are in [`Found`].
-    fn apply(&mut self, _: &Settings, _: &Item, _: &Observation) {}
 }

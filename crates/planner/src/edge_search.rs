@@ -9,7 +9,7 @@ use crate::effort::{ATTEMPTS, Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, S
 use crate::frontier::Frontier;
 use crate::item::{Item, Observation, Passes, RunEnd, RunSummary, Scope};
 use crate::schedules::{FIXED, Schedule, Schedules};
-use crate::search::{Context, Search};
+use crate::search::{Context, Others, Progress, Search, URGENT_WEIGHT, View};
 use deadheat_model::cost::Cost;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -296,6 +296,26 @@ impl EdgeSearch {
 }
 
 impl Search for EdgeSearch {
+    fn weight(&self, _: &View) -> u64 {
+        if self.untested() > 0 { URGENT_WEIGHT } else { 4 }
+    }
+
+    fn inform(&self, runs: u32, others: &mut Others) {
+        others.runs += runs;
+    }
+
+    fn add_coverage(&self, context: &Context<'_>, progress: &mut Progress) {
+        let counts = self.counts();
+        // Edges with fewer frames cannot be matched with those of the whole run, so the beginning's figures may stand.
+        if !self.is_for_late_edges || counts.tested() >= progress.edges.tested() {
+            (progress.untested, progress.edges) = (self.untested(), counts);
+        }
+        progress.quiet = self.quiet;
+        progress.is_quiet = context.scope == Scope::Whole && !self.is_for_late_edges && self.is_quiet(context.settings);
+        progress.places.extend(self.tested());
+        progress.has_stale_reads_left = false;
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         let settings = context.settings;
         if self.is_finished(settings) {
@@ -308,7 +328,7 @@ impl Search for EdgeSearch {
             || !self.in_beginning.is_empty() && allowance.runs() == 1 && self.share() < MINOR_SHARE / 2.0;
         // A list takes several runs, so it waits while many edges are untested.
         let must_wait = u64::from(self.untested()) > MANY_EDGES;
-        let lists = !is_tested && !must_wait && (!context.found.has_hand_offs || made < FIXED && allowance.is_cheap());
+        let lists = !is_tested && !must_wait && (!context.view.has_hand_offs || made < FIXED && allowance.is_cheap());
         let (scope, passes) = (self.scope, if lists { Passes::Ranked } else { Passes::ReadsFrom });
         let item = |schedule| Item::Detect {
             scope,

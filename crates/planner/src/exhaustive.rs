@@ -6,8 +6,8 @@
 
 use crate::effort::{Allowance, BATCH, Effort, FINITE_ALLOWANCES, SAMPLE, Settings};
 use crate::item::{Item, Observation, Scope};
-use crate::search::{Context, Search};
-use deadheat_dpor::{Bounds, Explorer, Job, Progress};
+use crate::search::{Context, Others, Progress, Search, View};
+use deadheat_dpor::{Bounds, Explorer, Job, Progress as Executions};
 use deadheat_model::cost::Cost;
 
 /// See the module.
@@ -19,6 +19,20 @@ pub(crate) struct ExhaustiveSearch {
 }
 
 impl Search for ExhaustiveSearch {
+    fn weight(&self, _: &View) -> u64 {
+        3
+    }
+
+    fn inform(&self, _: u32, others: &mut Others) {
+        let all = self.progress().filter(Executions::is_exhaustive);
+        let is_whole = |all: &Executions| all.spin_loops == 0 && all.reached == Default::default();
+        (others.has_made_all, others.executions) = (all.is_some(), all.filter(is_whole).map(|all| all.executions));
+    }
+
+    fn add_coverage(&self, _: &Context<'_>, progress: &mut Progress) {
+        progress.executions = self.progress();
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         let Context {
             settings,
@@ -30,7 +44,7 @@ impl Search for ExhaustiveSearch {
             && first.counts.threads <= BATCH.into()
             && allowance.runs() >= BATCH;
         let is_possible = context.traits.can_enumerate && context.scope == Scope::Whole;
-        if !is_possible || context.found.has_finding || !is_small && settings.effort != Effort::Exhaustive {
+        if !is_possible || context.view.fails_test || !is_small && settings.effort != Effort::Exhaustive {
             return Vec::new();
         }
         let bounds = Bounds {
@@ -65,27 +79,15 @@ impl Search for ExhaustiveSearch {
 }
 
 impl ExhaustiveSearch {
-    pub fn progress(&self) -> Option<Progress> {
-        self.explorer.as_ref().map(Explorer::progress)
-    }
-
-    /// The part of an allowance that is left to a search which can only repeat the executions under other conditions.
-    pub fn repeats(&self, allowance: Allowance) -> Allowance {
-        let is_whole = |progress: &Progress| progress.spin_loops == 0 && progress.reached == Default::default();
-        match (
-            allowance,
-            self.progress().filter(Progress::is_exhaustive).filter(is_whole),
-        ) {
-            (Allowance::Limited(runs), Some(all)) => {
-                Allowance::of((all.executions.max(2) * u64::from(BATCH)).min(runs.into()), 1)
-            }
-            _ => allowance,
+    pub fn resumed(explorer: Explorer) -> ExhaustiveSearch {
+        ExhaustiveSearch {
+            explorer: Some(explorer),
+            analysis: 0,
         }
     }
 
-    /// Whether every execution was made.
-    pub fn has_made_all(&self) -> bool {
-        self.progress().is_some_and(|progress| progress.is_exhaustive())
+    pub fn progress(&self) -> Option<Executions> {
+        self.explorer.as_ref().map(Explorer::progress)
     }
 }
 

@@ -1,9 +1,9 @@
 //! The runs that look for uses of freed blocks that are no race.
 
-use crate::effort::{SAMPLE, Settings};
-use crate::item::{Choice, Item, Observation, Scope};
+use crate::effort::{Allowance, SAMPLE};
+use crate::item::{Choice, Item, Scope};
 use crate::policies::Policies;
-use crate::search::{Context, Search};
+use crate::search::{Allowances, Context, Others, Search, View};
 
 /// The baseline's schedule comes first. Then those of the edge search alternate with schedules in which critical sections overtake each
 /// other. The edge search reverses two only if one reads what the other wrote, and a `free` is no such write.
@@ -16,13 +16,25 @@ pub(crate) struct FreedUses {
 }
 
 impl Search for FreedUses {
+    fn weight(&self, _: &View) -> u64 {
+        1
+    }
+
+    fn allowance(&self, of: &Allowances) -> Allowance {
+        of.others.repeats(of.detecting)
+    }
+
+    fn inform(&self, runs: u32, others: &mut Others) {
+        others.runs += runs;
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         let Context { settings, scope, .. } = *context;
         if scope == Scope::Whole && !std::mem::replace(&mut self.has_checked_baseline, true) {
             return vec![Item::FreedUses(scope, Choice::Baseline)];
         }
         let runs = settings.optional(context.allowance.runs());
-        if !context.traits.frees || context.found.has_harmful_race {
+        if !context.traits.frees || context.view.has_harmful_race {
             return Vec::new();
         }
         let mut choices = Vec::new();
@@ -39,6 +51,4 @@ impl Search for FreedUses {
         }
         Vec::from_iter(choices.into_iter().map(|choice| Item::FreedUses(scope, choice)))
     }
-
-    fn apply(&mut self, _: &Settings, _: &Item, _: &Observation) {}
 }

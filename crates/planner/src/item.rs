@@ -118,7 +118,7 @@ impl RandomRun {
 pub enum Item {
     /// Directed runs at one group of candidates.
     Try {
-        /// Its index in [`Found::open`](crate::Found::open).
+        /// Its index in [`View::open`](crate::View::open).
         group: usize,
         /// The tries that it has afterwards.
         until: u32,

@@ -7,10 +7,11 @@
 mod groups;
 mod orders;
 
-use crate::effort::{Allowance, BATCH, Effort, MAX_RUNS, SAMPLE, Settings};
+use crate::directed;
+use crate::effort::{Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, SAMPLE, Settings};
 use crate::item::{Choice, Item, Observation, RandomRun, RunEnd, Watch};
 use crate::policies::Policies;
-use crate::search::{Context, Search};
+use crate::search::{Allowances, Context, Others, Progress, Search, URGENT_WEIGHT, View};
 use deadheat_wire::plan::Policy;
 use deadheat_wire::record::Visited;
 use orders::Orders;
@@ -29,9 +30,9 @@ struct Tried {
 #[derive(Debug)]
 pub struct RandomSearch {
     /// The runs whose results are known.
-    pub(crate) runs: u32,
+    runs: u32,
     /// The groups of objects that got no run.
-    pub(crate) groups_left_out: usize,
+    groups_left_out: usize,
     tried: Option<Tried>,
     settings: Settings,
     /// A run with the usual values.
@@ -49,13 +50,84 @@ pub struct RandomSearch {
     is_over: bool,
 }
 
-impl Search for RandomSearch {
+/// The random search of a planner. It begins when it first has a turn, and again if a higher effort allows it more runs.
+#[derive(Debug, Default)]
+pub(crate) struct RandomSchedules {
+    /// With the allowance that it began with.
+    search: Option<(RandomSearch, Allowance)>,
+    effort: Option<Effort>,
+    /// The runs before the effort was raised.
+    earlier_runs: u32,
+}
+
+impl Search for RandomSchedules {
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let is_raised = self.effort.replace(context.settings.effort) != Some(context.settings.effort);
+        if let Some((search, _)) =
+            (self.search).take_if(|(_, before)| is_raised && before.runs() < context.allowance.runs())
+        {
+            self.earlier_runs += search.runs;
+        }
+        if !context.seeks_failures() {
+            return Vec::new();
+        }
+        let (search, _) = (self.search).get_or_insert_with(|| (RandomSearch::new(context, false), context.allowance));
+        let may_extend = context.others.is_finished && context.view.stale_failure_on_x86.is_none();
+        match search.next(context) {
+            items if items.is_empty() && may_extend => search.extend(context),
+            items => items,
+        }
+    }
+
+    fn apply(&mut self, _: &Settings, item: &Item, result: &Observation) {
+        self.search
+            .iter_mut()
+            .for_each(|(search, _)| search.apply(item, result));
+    }
+
+    fn weight(&self, view: &View) -> u64 {
+        match view.has_passing_run {
+            Some(false) => URGENT_WEIGHT,
+            // Random schedules find most of the failures that need several racing accesses.
+            _ if view.races > 0 => directed::WEIGHT,
+            _ => 0,
+        }
+    }
+
+    fn allowance(&self, of: &Allowances) -> Allowance {
+        // After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
+        match of.others.has_made_all {
+            true => of.others.repeats(of.watching.scaled(MINOR_SHARE)),
+            false => of.watching,
+        }
+    }
+
+    fn detects(&self) -> bool {
+        false
+    }
+
+    fn inform(&self, runs: u32, others: &mut Others) {
+        others.runs += runs;
+    }
+
+    fn add_coverage(&self, _: &Context<'_>, progress: &mut Progress) {
+        progress.random_runs += self.earlier_runs;
+        if let Some((search, _)) = &self.search {
+            progress.random_runs += search.runs;
+            progress.places.extend(search.harmless().flatten());
+            (progress.groups_left_out, progress.harmless_groups) = (search.groups_left_out, search.harmless_groups());
+        }
+    }
+}
+
+impl RandomSearch {
+    /// The next runs.
+    pub fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         self.is_over |= self.has_failed && !std::mem::take(&mut self.has_news);
         let runs = match () {
             () if self.is_over => Vec::new(),
             // One run counts the scheduling points with the candidates' statements.
-            () if self.runs == 0 && context.found.watched_statements > 0 => vec![self.template.clone()],
+            () if self.runs == 0 && context.view.watched_statements > 0 => vec![self.template.clone()],
             () => match self.more(self.settings.optional(self.allowance.runs()), context) {
                 runs if runs.is_empty() && self.tried.is_none() && !context.settings.counts_cost() => self.at_groups(),
                 runs => runs,
@@ -64,7 +136,8 @@ impl Search for RandomSearch {
         runs.into_iter().map(Item::Random).collect()
     }
 
-    fn apply(&mut self, _: &Settings, item: &Item, result: &Observation) {
+    /// Takes in the result of a run.
+    pub fn apply(&mut self, item: &Item, result: &Observation) {
         let Item::Random(item) = item else { return };
         let run = &result.run;
         self.runs += 1;
@@ -86,9 +159,7 @@ impl Search for RandomSearch {
             Choice::Policy(_) => self.orders.add(run.order),
         }
     }
-}
 
-impl RandomSearch {
     /// A search that has made no run. With `limits_stalls`, no thread stalls for long in its runs.
     pub fn new(context: &Context<'_>, limits_stalls: bool) -> RandomSearch {
         let Context {
@@ -120,7 +191,7 @@ impl RandomSearch {
     }
 
     /// A batch beyond the normal effort. The thorough effort makes them while they show new orders.
-    pub(crate) fn extend(&mut self, context: &Context<'_>) -> Vec<Item> {
+    fn extend(&mut self, context: &Context<'_>) -> Vec<Item> {
         if context.settings.effort != Effort::Thorough || self.is_over {
             return Vec::new();
         }
@@ -192,13 +263,8 @@ impl RandomSearch {
         tried.flat_map(|tried| &tried.groups)
     }
 
-    /// Their places.
-    pub(crate) fn tried_places(&self) -> impl Iterator<Item = u64> {
-        self.harmless().flatten().copied()
-    }
-
     /// For each of those groups, the stack of a thread that returned to one of its objects, and the number of its runs.
-    pub(crate) fn harmless_groups(&self) -> Vec<(Vec<u64>, u32)> {
+    fn harmless_groups(&self) -> Vec<(Vec<u64>, u32)> {
         let stack = |group: &Vec<u64>| {
             let mut objects = self
                 .places

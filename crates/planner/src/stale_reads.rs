@@ -3,10 +3,10 @@
 //! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
 //! runs use `tso`, so that a bug which x86-64 can show is found as that.
 
-use crate::effort::{BATCH, SAMPLE, Settings};
+use crate::effort::{Allowance, BATCH, SAMPLE, Settings};
 use crate::item::{Item, Observation};
 use crate::schedules::{MAX_SWITCHES, Schedule};
-use crate::search::{Context, Search};
+use crate::search::{Allowances, Context, Progress, Search, View};
 use deadheat_model::weak::MemoryModel;
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
@@ -28,9 +28,9 @@ const SWITCHES: [u32; 3] = [100, 300, 500];
 #[derive(Debug, Default)]
 pub(crate) struct StaleReads {
     /// The runs whose results are known.
-    pub runs: u32,
+    runs: u32,
     /// The stale reads and spurious failures in them.
-    pub stale_reads: u64,
+    stale_reads: u64,
     /// How many of the first runs use `tso`, once that is decided.
     tso_runs: Option<u32>,
     /// The runs that had been made when a failure was found that x86-64 cannot show.
@@ -41,16 +41,39 @@ pub(crate) struct StaleReads {
 
 /// The runs that the search may have by now. They detect, so each costs more than most others.
 fn wanted(context: &Context<'_>) -> u32 {
-    let runs = context.allowance.runs().min(context.other_runs / 2);
+    let runs = context.allowance.runs().min(context.others.runs / 2);
     let settings = context.settings;
     settings.optional(runs * settings.effort.table().factor)
 }
 
 impl Search for StaleReads {
+    fn weight(&self, _: &View) -> u64 {
+        2
+    }
+
+    fn allowance(&self, of: &Allowances) -> Allowance {
+        // These runs detect, and the beginning of a long run has had many of them.
+        if of.follows_beginning {
+            of.detecting
+        } else {
+            of.watching
+        }
+    }
+
+    fn add_coverage(&self, context: &Context<'_>, progress: &mut Progress) {
+        progress.has_stale_reads_left =
+            !context.others.is_finished && !context.others.has_made_all && self.is_due(context);
+        progress.stale_runs += self.runs;
+        progress.stale_reads += self.stale_reads;
+    }
+
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        if context.others.has_made_all {
+            return Vec::new();
+        }
         let batch = |end: u32| self.runs..end.min(self.runs + BATCH);
         // A failure that was found under `c11` is sought under `tso`.
-        if context.found.stale_failure_on_x86 == Some(false) && self.runs > 0 {
+        if context.view.stale_failure_on_x86 == Some(false) && self.runs > 0 {
             let most = wanted(context).max(context.settings.optional(context.allowance.at_most(SAMPLE)));
             let numbers = batch(self.failed_at.unwrap_or(self.runs) + most);
             self.failed_at.get_or_insert(self.runs);
@@ -75,15 +98,15 @@ impl Search for StaleReads {
 
 impl StaleReads {
     /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
-    pub fn is_due(&self, context: &Context<'_>) -> bool {
-        let Context { traits, found, .. } = context;
+    fn is_due(&self, context: &Context<'_>) -> bool {
+        let Context { traits, view, .. } = context;
         let is_barren = self.opportunities == 0 && self.runs >= TRIAL.max(self.tso_runs.unwrap_or(0) + BATCH);
         let may_wait = traits
             .can_vary_wake_ups
             .is_some_and(|has_atomics| has_atomics || context.first.wakes);
         let is_wanted =
-            (traits.can_read_stale || may_wait && self.runs < TRIAL) && !found.has_failure && !found.has_harmful_race;
-        is_wanted && !is_barren && found.stale_failure_on_x86.is_none() && self.runs < wanted(context)
+            (traits.can_read_stale || may_wait && self.runs < TRIAL) && !view.has_failure && !view.has_harmful_race;
+        is_wanted && !is_barren && view.stale_failure_on_x86.is_none() && self.runs < wanted(context)
     }
 
     fn item(&self, context: &Context<'_>, number: u32, is_tso: bool) -> Item {

@@ -5,8 +5,8 @@ use deadheat_model::search::{Edge, Observed, Occurrence, Slice, SliceEnd, Source
 use deadheat_planner::ablation::Rule;
 use deadheat_planner::price::{self, FirstRun, PER_TEST, Pool, SUITE_POOL};
 use deadheat_planner::{
-    Cost, Counts, EdgeClass, Effort, Found, Item, Observation, OpenGroup, Origin, Planner, Purse, Reach, RunEnd,
-    Schedule, Scope, Settings, Traits,
+    Cost, Counts, EdgeClass, Effort, Item, Observation, OpenGroup, Origin, Planner, Purse, Reach, RunEnd, Schedule,
+    Scope, Settings, Traits, View,
 };
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
@@ -121,7 +121,7 @@ fn paused_by(schedule: &Schedule) -> Vec<u64> {
 struct Hunt {
     items: Vec<Item>,
     paused: BTreeSet<u64>,
-    found: Found,
+    view: View,
     is_proven: bool,
     is_finished: bool,
     untested: u32,
@@ -146,9 +146,9 @@ impl Hunt {
             }
             Item::Try { until, tries, .. } => {
                 self.is_proven = program.proven_at <= Some(*until);
-                (self.found.open[0].tries, self.found.open[0].is_proven) = (*until, self.is_proven);
-                self.found.open[0].is_leading = self.is_proven;
-                self.found.open.retain(|group| group.tries < tries.max);
+                (self.view.open[0].tries, self.view.open[0].is_proven) = (*until, self.is_proven);
+                self.view.open[0].is_leading = self.is_proven;
+                self.view.open.retain(|group| group.tries < tries.max);
                 program.run(Scope::Whole, &[])
             }
             Item::Execute(_) => unreachable!("the program cannot be enumerated"),
@@ -183,7 +183,7 @@ fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share:
         purse: Purse::new(share),
         ..Hunt::default()
     };
-    hunt.found.open.extend(program.proven_at.map(|_| OpenGroup::default()));
+    hunt.view.open.extend(program.proven_at.map(|_| OpenGroup::default()));
     let is_long = effort != Effort::Quick && program.steps >= Scope::LONG_STEPS;
     let mut earlier = None;
     for scope in is_long.then_some(Scope::Beginning).into_iter().chain([Scope::Whole]) {
@@ -194,7 +194,7 @@ fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share:
         };
         let first = program.run(scope, &[]).run;
         let mut planner = Planner::new(&settings, reach, traits, (scope, &first), earlier.as_ref());
-        while let Some(batch) = planner.next(&hunt.found, &mut hunt.purse) {
+        while let Some(batch) = planner.next(&hunt.view, &mut hunt.purse) {
             let results = Vec::from_iter(batch.items.iter().map(|item| hunt.execute(program, item, batch.limit)));
             hunt.cost += results
                 .iter()
@@ -203,7 +203,7 @@ fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share:
                 .sum::<Cost>();
             planner.apply(&batch, &results, &mut hunt.purse);
         }
-        let progress = planner.progress(&hunt.found);
+        let progress = planner.progress(&hunt.view);
         (hunt.is_finished, hunt.untested) = (progress.is_finished, progress.untested);
         earlier = Some(planner);
     }
@@ -331,7 +331,7 @@ fn an_edge_in_a_changed_function_is_the_first_to_have_a_run_of_its_own() {
 
 #[test]
 fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
-    let (program, found, mut purse) = (short(1), Found::default(), Purse::new(None));
+    let (program, view, mut purse) = (short(1), View::default(), Purse::new(None));
     let traits = Traits {
         can_enumerate: true,
         ..Traits::default()
@@ -340,7 +340,7 @@ fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
     // The exhaustive search leaves out a program with so many threads.
     first.counts.threads = 20;
     let mut planner = Planner::new(&Settings::default(), Reach::All, traits, (Scope::Whole, &first), None);
-    while let Some(batch) = planner.next(&found, &mut purse) {
+    while let Some(batch) = planner.next(&view, &mut purse) {
         let result = |item: &Item| {
             if let Item::Detect { schedule, .. } = item {
                 return program.run(Scope::Whole, &paused_by(schedule));
@@ -351,7 +351,7 @@ fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
         };
         planner.apply(&batch, &Vec::from_iter(batch.items.iter().map(result)), &mut purse);
     }
-    let progress = planner.progress(&found);
+    let progress = planner.progress(&view);
     assert_eq!((progress.edges.edges, progress.untested), (2, 1));
     assert!(!progress.has_tested_all);
 }
@@ -369,18 +369,18 @@ fn tried_in_vain(has_failing_race: bool) -> usize {
         is_urgent: true,
         ..OpenGroup::default()
     };
-    let mut found = Found {
+    let mut view = View {
         open: vec![group; 50],
         has_failing_race,
-        ..Found::default()
+        ..View::default()
     };
     let mut purse = Purse::new(Some(PER_TEST));
-    while let Some(batch) = planner.proofs(&found, &purse) {
+    while let Some(batch) = planner.proofs(&view, &purse) {
         let results = Vec::from_iter(batch.items.iter().map(|item| {
             let Item::Try { group, until, .. } = item else {
                 panic!("{item:?} is no try");
             };
-            found.open[*group].tries = *until;
+            view.open[*group].tries = *until;
             Observation {
                 cost: PER_TEST / 10,
                 ..Observation::default()
@@ -388,7 +388,7 @@ fn tried_in_vain(has_failing_race: bool) -> usize {
         }));
         planner.apply(&batch, &results, &mut purse);
     }
-    found.open.iter().filter(|group| group.tries > 0).count()
+    view.open.iter().filter(|group| group.tries > 0).count()
 }
 
 #[test]

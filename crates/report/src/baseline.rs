@@ -89,7 +89,11 @@ impl Baseline {
             .copied()
             .collect();
         let candidates = numbers.into_iter().map(|number| &self.entries[number]);
-        candidates.filter(|known| cause::is_same_bug(known, entry))
+        let assumptions = self.entries.iter().take_while(|_| entry.needs_stall_ms.is_some());
+        let assumptions = assumptions.filter(|known| is_assumption_of(known, entry));
+        candidates
+            .filter(|known| cause::is_same_bug(known, entry))
+            .chain(assumptions)
     }
 
     /// The causes in the baseline that accept a group, and the entries of the group that are new all the same.
@@ -106,9 +110,11 @@ impl Baseline {
         let matched = deciding()
             .flat_map(|entry| self.matches(entry))
             .map(|known| known.cause.as_str());
-        // A candidate of the baseline does not accept the proof that it is real, nor does a timing assumption accept a bug.
+        // A candidate of the baseline does not accept the proof that it is real, nor does a timing assumption accept a bug that needs no stall.
+        let needs_stall = deciding().all(|entry| entry.needs_stall_ms.is_some());
+        let least = verdict.min(if needs_stall { Verdict::Timing } else { Verdict::Real });
         let causes: BTreeSet<&str> = matched
-            .filter(|cause| self.verdicts.get(*cause) >= Some(&verdict.min(Verdict::Real)))
+            .filter(|cause| self.verdicts.get(*cause) >= Some(&least))
             .collect();
         if causes.is_empty() {
             return (causes, group.entries.clone());
@@ -182,6 +188,19 @@ impl Baseline {
         });
         report.stats.baseline = Some(accepted.collect());
     }
+}
+
+/// Whether `known` is a timing assumption at the check that fails in the run of a bug.
+fn is_assumption_of(known: &Finding, bug: &Finding) -> bool {
+    let failure = |finding: &Finding| finding.origin.as_ref()?.failure.clone();
+    let is_printed = |message: &str| bug.output.iter().any(|line| line.contains(message));
+    let message = known
+        .harm
+        .as_ref()
+        .filter(|_| known.ended_at.is_some())
+        .map(|harm| harm.detail.as_str());
+    known.verdict == Verdict::Timing
+        && (failure(known).is_some_and(|own| failure(bug) == Some(own)) || message.is_some_and(is_printed))
 }
 
 /// Whether a race is on a variable and at a statement that the known entries of its group do not have. Grouping may join a

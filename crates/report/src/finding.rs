@@ -30,7 +30,7 @@ pub struct Finding {
     /// How far it is established.
     #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::verdict"))]
     pub verdict: Verdict,
-    /// With the verdict `timing`: the shortest stall that was found to cause the failure, in milliseconds.
+    /// If a check fails only after a long stall: the shortest one that was found to cause it, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub needs_stall_ms: Option<u64>,
     /// For a suspected race that a run left unordered: why it is not proven.

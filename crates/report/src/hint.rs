@@ -92,7 +92,10 @@ pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
 }
 
 fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
-    if let Some(ms) = finding.needs_stall_ms {
+    if let Some(ms) = finding
+        .needs_stall_ms
+        .filter(|_| finding.verdict == deadheat_model::Verdict::Timing)
+    {
         let remedy = "wait for the event instead of a time, or allow more time";
         return vec![untested(format!(
             "this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}"

@@ -352,6 +352,17 @@ impl Marks {
                 signal.thread,
                 format!("{thread} signals before the wait begins"),
             );
+            // A semaphore keeps a signal, so the waiter has taken this one and then missed a later step of the same thread.
+            let is_semaphore = finding
+                .threads
+                .iter()
+                .any(|waiting| waiting.wants.kind() == "semaphore");
+            let swap = finding.story.as_ref().and_then(|story| story.swap.as_ref());
+            let late = swap.and_then(|swap| finding.events().iter().find(|event| event.number == swap.second));
+            if let Some(late) = late.filter(|late| is_semaphore && late.thread == signal.thread && late.at != signal.at)
+            {
+                self.add(late.at.as_ref(), late.thread, format!("{thread} comes here too late"));
+            }
         } else {
             self.add(
                 signal.at.as_ref(),

@@ -27,6 +27,9 @@ use std::time::Duration;
 pub const SANITIZER_LOSSES: &str = "In that code, weak memory orders and races in string functions are missed, a race is proven only \
                                     if both threads can be paused at it, and `scan` and `explore` do not work";
 
+/// The start of the name of a file whose uninstrumented code is written in assembly.
+pub const ASSEMBLY_IN: &str = "assembly in ";
+
 /// Files or inputs that one notice names.
 const MAX_NAMES: usize = 4;
 
@@ -600,7 +603,11 @@ impl fmt::Display for Limit {
                 if !more.is_empty() {
                     write!(f, ", and {} more", more.len())?;
                 }
-                f.write_str("): races inside it are not detected; rebuild it with `deadheat build`")
+                f.write_str("): races inside it are not detected")?;
+                match files.iter().all(|file| file.starts_with(ASSEMBLY_IN)) {
+                    true => Ok(()),
+                    false => f.write_str("; rebuild it with `deadheat build`"),
+                }
             }
             Limit::LinkedFilesUnknown(file) => write!(
                 f,

@@ -5,6 +5,9 @@ use crate::object_name::Name;
 use crate::thread::{Lock, Thread};
 use serde::{Deserialize, Serialize};
 
+/// The end of the sentence about a wait that a signal has ended.
+pub const INTERRUPTED: &str = ", and a signal interrupts that call (EINTR)";
+
 /// What happens in a minimised run, as far as it matters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

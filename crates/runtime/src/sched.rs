@@ -4,6 +4,7 @@ pub mod advance;
 pub mod cancel;
 pub mod policy;
 pub mod readiness;
+pub mod runaway;
 pub mod running;
 pub mod search;
 pub mod stall;

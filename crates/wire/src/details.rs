@@ -19,6 +19,8 @@ pub enum StepDetail {
     Holds(Vec<Held>),
     /// The address of the heap block of the async task or coroutine that the thread runs.
     Task(u64),
+    /// A signal has ended the wait, and its call has failed with `EINTR`.
+    Interrupted,
 }
 
 /// An async function or coroutine that is suspended.

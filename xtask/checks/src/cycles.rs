@@ -42,7 +42,7 @@ fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
 }
 
 /// The modules that the source of `own` imports, among the keys of `files`.
-fn imports(own: &Module, files: &BTreeMap<Module, String>) -> Vec<Module> {
+pub fn imports(own: &Module, files: &BTreeMap<Module, String>) -> Vec<Module> {
     let regex = |pattern| Regex::new(pattern).unwrap();
     let source = files[own].split("#[cfg(test)]\nmod tests {").next().unwrap();
     let source = regex(r"//.*|pub\(in [^)]*\)").replace_all(source, "");
@@ -108,7 +108,7 @@ fn largest_cycle(files: &BTreeMap<Module, String>) -> Vec<String> {
     largest.unwrap().into_iter().map(|node| graph[node].clone()).collect()
 }
 
-fn module(path: &str) -> Module {
+pub fn module(path: &str) -> Module {
     let path = path.trim_end_matches(".rs").trim_end_matches("/mod");
     path.split('/').filter(|_| path != "lib").map(str::to_owned).collect()
 }

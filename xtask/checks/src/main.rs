@@ -9,6 +9,8 @@ mod cycles;
 #[cfg(test)]
 mod edges;
 #[cfg(test)]
+mod hunt_structure;
+#[cfg(test)]
 mod layers;
 mod licences;
 #[cfg(test)]

@@ -32,11 +32,11 @@ pub use fixed::Fixed;
 use crate::budget::Budget;
 use crate::concolic::coverage::{self, Coverage};
 use crate::options::{HuntError, Options};
-use crate::predict::phase_one::{Ending, PhaseOne};
 use crate::program::site_index::SiteIndex;
 use crate::progress::Progress;
 use crate::store::{Store, StoreError};
 use aiming::Aims;
+use deadheat_confirm::log::Example;
 use deadheat_confirm::{Isolation, Oracle, Program, Stage, StageOptions};
 pub use deadheat_explore::{Bounds, Order, Prune};
 use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSolver};
@@ -143,7 +143,7 @@ pub struct Explorer<'a> {
     /// Inputs in whose run no waiting thread was woken.
     wakeless: BTreeSet<usize>,
     /// Bad ends, each kind once, with its input.
-    bad: Vec<(usize, Ending, PhaseOne)>,
+    bad: Vec<(usize, Example, Arc<SiteIndex>)>,
     /// Sides of the program's branches.
     coverage: Coverage,
     /// Bytes by which texts and files may grow now.

@@ -4,9 +4,9 @@ use crate::findings::describe::{Described, Names};
 use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
-use deadheat_confirm::candidate::BadRun;
-use deadheat_confirm::ends::stalled::{is_stalled_failure, stall_ms};
 use deadheat_confirm::outcome::{Outcome, panic};
+use deadheat_confirm::stall::{is_stalled_failure, needs_stall, stall_ms};
+use deadheat_confirm::ProvenFailure;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
 use deadheat_report::task::Task;
@@ -17,27 +17,27 @@ const STALLED: &str = "these threads wait without a deadline, while all others o
 const NEEDS_REUSE: &str = "it needs a new block to get the address of a freed one";
 
 /// A failure with reused blocks is tried without them first, unless it needs a stall.
-fn needs_reuse(bad: &BadRun) -> bool {
-    bad.shown.plan.extension.reuses_blocks && !is_stalled_failure(&bad.shown.run)
+fn needs_reuse(bad: &ProvenFailure) -> bool {
+    bad.proof.plan.extension.reuses_blocks && !is_stalled_failure(&bad.proof.run)
 }
 
 /// The kind of a bad end. A crash or an abort is a crash, wherever it came from; a failed expectation
 /// (assertion, exception, exit status) is an order violation, since other orders fulfil it.
-fn kind(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
+fn kind(bad: &ProvenFailure, stuck: Option<&Stuck>) -> FindingKind {
     let kind = by_harm(bad, stuck);
     if kind == FindingKind::LostWakeup && stuck.is_some_and(|stuck| stuck.sleeps_in_lock) {
         return FindingKind::Deadlock;
     }
     // With stale reads, the order of the trace does not tell what a thread saw.
-    let is_sc = deadheat_confirm::weak::choices(&bad.shown.run).is_empty();
+    let is_sc = deadheat_confirm::weak::choices(&bad.proof.run).is_empty();
     let failed = is_sc && matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
-    match &bad.shown.story {
+    match &bad.proof.story {
         Some(story) if failed && story.is_unserialisable() => FindingKind::AtomicityViolation,
         _ => kind,
     }
 }
 
-fn by_harm(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
+fn by_harm(bad: &ProvenFailure, stuck: Option<&Stuck>) -> FindingKind {
     let awaits_lock = stuck.is_some_and(|stuck| stuck.tasks.iter().any(Task::awaits_lock));
     let threads = stuck.map_or(&[][..], |stuck| &stuck.threads);
     match bad.harm.kind {
@@ -197,7 +197,7 @@ pub fn leave_out_laid<T>(found: &mut Vec<T>, of: impl Fn(&T) -> &Finding) {
 }
 
 /// The finding of a bad end that a program comes to whatever the order of its threads.
-pub fn crash(names: &mut Names<'_>, bad: &BadRun) -> Finding {
+pub fn crash(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
     let finding = finding(names, bad);
     Finding {
         kind: match finding.kind {
@@ -209,26 +209,26 @@ pub fn crash(names: &mut Names<'_>, bad: &BadRun) -> Finding {
 }
 
 /// The finding of a failed check that needs the long stall of this run.
-pub fn timing(names: &mut Names<'_>, bad: &BadRun) -> Finding {
+pub fn timing(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
     Finding {
         kind: FindingKind::OrderViolation,
         verdict: Verdict::Timing,
-        needs_stall_ms: Some(stall_ms(&bad.shown.run)),
+        needs_stall_ms: Some(stall_ms(&bad.proof.run)),
         ..finding(names, bad)
     }
 }
 
 /// The finding of a bad run.
-pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
-    let records = &bad.shown.run.records;
-    let stuck = Stuck::of(names, &bad.shown);
+pub fn finding(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
+    let records = &bad.proof.run.records;
+    let stuck = Stuck::of(names, &bad.proof);
     let (kind, named_kind) = (kind(bad, stuck.as_ref()), by_harm(bad, stuck.as_ref()));
     let (threads, ended_at) = match &stuck {
         Some(stuck) => {
             let context = Context::of(records, stuck.process);
             (names.of(&context).waiting(&stuck.threads), None)
         }
-        None => (Vec::new(), names.end(&bad.shown.run)),
+        None => (Vec::new(), names.end(&bad.proof.run)),
     };
     let process = stuck.as_ref().map(|stuck| stuck.process);
     let process = process.or(records.worst_end().map(|e| e.process));
@@ -258,20 +258,21 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
     // The name does not depend on whether the execution was minimised.
     let fingerprint = fingerprint(named_kind, &stacks, Some(&text_of(bad)));
     let (threads, threads_left_out) = bounded(threads, &ring);
-    let story = crate::findings::story::of(names, &bad.shown);
+    let story = crate::findings::story::of(names, &bad.proof);
+    let placeless = why_placeless(bad, ended_at.as_ref()).filter(|_| freed.is_none());
     Finding {
         story,
         verdict: Verdict::Harmful,
         evidence: Some(Evidence::Happened),
-        varies: bad.shown.varies,
+        varies: bad.proof.varies,
         process: records.told(process.unwrap_or(0)),
         accesses: Vec::new(),
         orders: Vec::new(),
         threads,
         threads_left_out,
         tasks,
-        output: super::output::of_failure(&bad.shown.run),
-        weak_memory: names.weak_memory(&bad.shown),
+        output: super::output::of_failure(&bad.proof.run),
+        weak_memory: names.weak_memory(&bad.proof),
         ended_at,
         freed,
         harm: Some(Harm {
@@ -282,14 +283,26 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
             },
             ..bad.harm
         }),
-        reasons: Vec::from_iter(needs_reuse(bad).then(|| NEEDS_REUSE.into())),
+        needs_stall_ms: needs_stall(&bad.proof.run).then(|| stall_ms(&bad.proof.run)),
+        reasons: Vec::from_iter(needs_reuse(bad).then_some(NEEDS_REUSE).into_iter().chain(placeless).map(String::from)),
         ..Finding::suspected(kind, fingerprint)
     }
 }
 
+/// Why a crash has no place in the source, if it has none.
+fn why_placeless(bad: &ProvenFailure, place: Option<&finding::Place>) -> Option<&'static str> {
+    match place {
+        _ if !matches!(bad.harm.kind, HarmKind::Signal | HarmKind::Abort) => None,
+        Some(place) if place.stack.iter().any(|frame| frame.line > 0) => None,
+        Some(place) if place.stack.is_empty() => Some("the crash has no place, because the stack of its thread is damaged"),
+        Some(_) => Some("the crash has no place in the source, because the code on its stack has no debug information"),
+        None => Some("the crash has no place, because the process ended before deadheat could read a stack"),
+    }
+}
+
 /// What of a harm is the same in every run: no address.
-fn text_of(bad: &BadRun) -> String {
-    let run = &bad.shown.run;
+fn text_of(bad: &ProvenFailure) -> String {
+    let run = &bad.proof.run;
     // Earlier releases reported the last panic, and fingerprints must not change.
     let last_panic = || {
         panic::all(&run.stderr.text())

@@ -91,6 +91,19 @@ impl<'a> Names<'a> {
         Some(Place { thread, stack })
     }
 
+    /// The stack at which a run fails: that of its use of a freed block, of its end, or of a thread that is stuck.
+    pub fn failure_stack(&mut self, run: &Run) -> Vec<Frame> {
+        let records = &run.records;
+        let place = self.freed(records).map(|block| block.used).or_else(|| self.end(run));
+        let deadlock = records.deadlock.as_ref().map(|stuck| (stuck.process, &stuck.threads));
+        let stuck = deadlock.or(records.hang.as_ref().map(|stuck| (stuck.process, &stuck.threads)));
+        let stack = place.map(|place| place.stack).or_else(|| {
+            let (process, threads) = stuck?;
+            Some(self.of(&Context::of(records, process)).stack(&threads.last()?.stack, false))
+        });
+        stack.unwrap_or_default()
+    }
+
     /// The freed block that a run uses, if it does.
     pub fn freed(&mut self, records: &Records) -> Option<FreedBlock> {
         let freed_use = records.freed_uses.first()?;
@@ -228,10 +241,17 @@ impl<'n> Described<'n> {
         self.name(object.address, memory)
     }
 
+    /// The descriptor for which the word at this address stands.
+    pub(crate) fn descriptor(&mut self, address: u64) -> Option<u64> {
+        let table = self.symbols.static_variable(address)?;
+        table.name.starts_with(DESCRIPTORS_NAME).then_some(table.offset / DESCRIPTOR_SIZE)
+    }
+
     /// The name of what is at an address in this memory: the variable's, else the address and what it is in.
     pub(crate) fn name(&mut self, address: u64, memory: &Memory) -> Name {
         let variable = match memory {
             Memory::Static if self.context.labels.get(&address) == Some(&Label::Gil) => return Name::Variable("GIL".into()),
+            Memory::Static if let Some(number) = self.descriptor(address) => return Name::Text(format!("descriptor {number}")),
             Memory::Heap { start, stack, .. } if let Some((name, _)) = self.python_type(stack) => {
                 return Name::Text(python::object_name(name, *start, address));
             }
@@ -314,14 +334,11 @@ impl<'n> Described<'n> {
                 }
                 None
             }
-            Memory::Static => match self.symbols.static_variable(address) {
-                Some(table) if table.name.starts_with(DESCRIPTORS_NAME) => {
-                    object.kind = "descriptor".into();
-                    object.name = Some((table.offset / DESCRIPTOR_SIZE).to_string());
-                    return object;
-                }
-                variable => variable.inspect(|_| object.kind = "global".into()),
-            },
+            Memory::Static if let Some(number) = self.descriptor(address) => {
+                (object.kind, object.name) = ("descriptor".into(), Some(number.to_string()));
+                return object;
+            }
+            Memory::Static => self.symbols.static_variable(address).inspect(|_| object.kind = "global".into()),
         };
         if let Some(variable) = variable {
             object.name = Some(variable.name);

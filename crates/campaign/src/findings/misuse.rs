@@ -6,7 +6,7 @@
 use crate::findings::describe::{Described, Names, kind_of_object};
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
-use deadheat_confirm::misuse::SeenMisuse;
+use deadheat_confirm::records::{Of, Records};
 use deadheat_model::{Evidence, FindingKind, MisuseKind, Verdict};
 use deadheat_report::finding::{Finding, Frame, Lock, Misuse};
 use deadheat_wire::record;
@@ -15,10 +15,10 @@ use deadheat_wire::record;
 const PLACES: usize = 2;
 
 impl Names<'_> {
-    /// The finding of a misuse.
-    pub fn misuse(&mut self, seen: &SeenMisuse) -> Finding {
-        let context = Context::of(&seen.shown.run.records, seen.misuse.process);
-        let misuse = self.of(&context).misuse(&seen.misuse, seen.ordinary);
+    /// The finding of a misuse in the run with these records, which is real if that run has `repeated`.
+    pub fn misuse(&mut self, seen: &Of<record::Misuse>, records: &Records, repeated: bool, baseline_runs: u32) -> Finding {
+        let context = Context::of(records, seen.process);
+        let misuse = self.of(&context).misuse(seen, baseline_runs);
         let stack = if misuse.stack.is_empty() {
             &misuse.taken
         } else {
@@ -30,18 +30,18 @@ impl Names<'_> {
             hash.text(&place);
         }
         Finding {
-            verdict: if seen.repeated {
+            verdict: if repeated {
                 Verdict::Real
             } else {
                 Verdict::Suspected
             },
-            evidence: seen.repeated.then_some(Evidence::Happened),
-            process: seen.shown.run.records.told(seen.misuse.process),
+            evidence: repeated.then_some(Evidence::Happened),
+            process: records.told(seen.process),
             accesses: Vec::new(),
             orders: Vec::new(),
             threads: Vec::new(),
             misuse: Some(misuse),
-            reasons: match seen.repeated {
+            reasons: match repeated {
                 true => Vec::new(),
                 false => vec!["it was seen in a run whose schedule did not repeat".into()],
             },

@@ -1,19 +1,11 @@
 //! What a failing program said about its failure.
 
-use deadheat_confirm::outcome::panic;
+use deadheat_confirm::failed_checks::is_failed_check;
 use deadheat_confirm::{Outcome, Run};
 
 /// The most lines, and the most characters of each.
 const LINES: usize = 8;
 const COLUMNS: usize = 200;
-/// How test frameworks begin the message of a failed check: GoogleTest, Catch2, doctest, Qt Test.
-const FAILED_CHECK: [&str; 4] = [": Failure", ": FAILED:", ": ERROR: ", "FAIL!  : "];
-
-/// The number of panics and failed checks that a run has printed.
-pub fn announced_failures(run: &Run) -> usize {
-    let count = |text: &str| panic::all(text).len() + text.lines().filter(|line| is_failed_check(line)).count();
-    count(&run.stdout.text()) + count(&run.stderr.text())
-}
 
 /// The text without the escape sequences that set colours.
 pub fn without_colours(text: &str) -> String {
@@ -21,10 +13,6 @@ pub fn without_colours(text: &str) -> String {
     let first = parts.next().unwrap_or_default();
     let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text));
     [first].into_iter().chain(rest).collect()
-}
-
-fn is_failed_check(line: &str) -> bool {
-    FAILED_CHECK.iter().any(|start| line.contains(start))
 }
 
 /// The lines of a run's output that explain how it failed; none where the failure's own text does.
@@ -46,6 +34,10 @@ pub fn of_failure(run: &Run) -> Vec<String> {
             // The failure's text has the place and the first line of the message.
             let rest = both().skip_while(|line| !is_it(line)).skip(2);
             rest.take_while(|line| line.starts_with(' ')).take(LINES).collect()
+        }
+        // The test has noticed the deadlock by a time limit.
+        Outcome::Deadlock if matches!(run.end, deadheat_confirm::End::Signal(_)) => {
+            Vec::from_iter(stderr.last().cloned())
         }
         outcome if matches!(outcome, Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_)) || outcome.is_trap() => {
             let message = both().skip_while(|line| !is_failed_check(line));

@@ -14,7 +14,7 @@ use crate::findings::describe::{Described, Names, ending};
 use crate::findings::tasks;
 use crate::program::context::Context;
 use deadheat_confirm::Outcome;
-use deadheat_confirm::candidate::Shown;
+use deadheat_confirm::Proof;
 use deadheat_confirm::minimise::{Story, Swap};
 use deadheat_model::{ByteRange, Evidence, ObjectId, ObjectKind, ThreadId, WaitReason};
 use deadheat_report::debugger::Position;
@@ -110,7 +110,7 @@ fn is_judged_by_harness(run: &deadheat_confirm::Run) -> bool {
 }
 
 /// The story of a shown execution, if it is minimised.
-pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
+pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<finding::Story> {
     let story = shown.story.as_ref()?;
     let context = Context::of(&shown.run.records, story.process);
     let torn = shown.run.records.meetings.iter().any(|m| m.torn);
@@ -320,7 +320,7 @@ impl Plot {
                 self.resume(switch.to);
             }
             let before = self.latest.insert(step.thread, at);
-            if !matter.has(step) {
+            if !matter.has(step) && !story.details.is_interrupted(at) {
                 continue;
             }
             if switches.peek().is_some_and(|s| s.step == step.step && s.preempts) {
@@ -402,6 +402,7 @@ impl Teller<'_> {
         // Inside a library's call, the value is that of a private word.
         let is_own = told.part != Part::Interrupted && told.piece.as_ref().is_none_or(|piece| !piece.is_inside);
         let access = step.access.filter(|access| is_own && self.has_values && !self.described.sites.is_on_sync_object(access.site));
+        let access = access.filter(|access| self.described.descriptor(access.bytes.start).is_none());
         let value = |scalar: Option<u64>| finding::value(&scalar?.to_le_bytes(), access?.bytes.len);
         let after = value(facts.and_then(|facts| facts.after));
         let is_known = after.is_some() || access.is_some_and(|access| !access.kind.writes());
@@ -409,7 +410,10 @@ impl Teller<'_> {
             let stack = self.stack(step);
             finding::own(&stack).or(stack.first()).cloned()
         });
-        let sentence = sentences::of(told, steps, self.torn, &mut self.described);
+        let mut sentence = sentences::of(told, steps, self.torn, &mut self.described);
+        if told.is_wait(steps) && story.is_wait_interrupted(told.step) {
+            sentence.does += deadheat_report::trace::INTERRUPTED;
+        }
         Event {
             number: index as u32 + 1,
             thread: step.thread.0,

@@ -2,7 +2,7 @@
 
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
-use deadheat_confirm::candidate::Shown;
+use deadheat_confirm::Proof;
 use deadheat_model::{Known, LockMode, ObjectKind, WaitReason};
 use deadheat_report::finding::Frame;
 use deadheat_report::task::Task;
@@ -22,7 +22,7 @@ pub(crate) struct Stuck {
 
 impl Stuck {
     /// None if the run is not stuck.
-    pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<Stuck> {
+    pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<Stuck> {
         let records = &shown.run.records;
         let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
         let (process, threads) = deadlock.or(records.hang.as_ref().map(|h| (h.process, &h.threads)))?;
@@ -32,6 +32,7 @@ impl Stuck {
         for contended in records.contended.iter().filter(|of| of.process == process) {
             name_lock(&mut described, &mut threads, contended);
         }
+        (0..threads.len()).for_each(|index| name_semaphore(&mut described, &mut threads, index));
         let suspended = records.suspended.iter().filter(|of| of.process == process);
         let trace = shown.story.as_ref().filter(|trace| trace.process == process);
         // Only a traced run knows the tasks' blocks.
@@ -54,6 +55,27 @@ fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
     let is_slow_path =
         |frame: &Frame| Known::LockSlowPath.is_in(&frame.function) || Known::LibraryLock.starts(&frame.function);
     described.stack(&thread.stack, false).iter().any(is_slow_path)
+}
+
+/// A semaphore that is made of an atomic word looks like a lock that its last taker holds. It serves as one only if that is another
+/// thread, which waits for a lock in turn.
+fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index: usize) {
+    let waiter = &threads[index];
+    let WaitReason::Object(ObjectKind::LockWord, word) = waiter.reason else {
+        return;
+    };
+    let awaits_lock = |holder: &Waiting| matches!(holder.reason, WaitReason::Object(..)) && holder.holder.is_some();
+    let holder = threads
+        .iter()
+        .find(|t| Some(t.thread) == waiter.holder && t.thread != waiter.thread);
+    let is_semaphore = |frame: &Frame| Known::Semaphore.is_in(&frame.function);
+    if holder.is_some_and(awaits_lock) || !described.stack(&waiter.stack, false).iter().any(is_semaphore) {
+        return;
+    }
+    (threads[index].reason, threads[index].holder) = (WaitReason::Object(ObjectKind::Semaphore, word), None);
+    for thread in threads {
+        thread.held.retain(|held| held.object != word);
+    }
 }
 
 /// If the thread sleeps in the slow path of a lock, it waits for that lock and not for the futex below it.

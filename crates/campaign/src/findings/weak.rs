@@ -2,7 +2,7 @@
 
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
-use deadheat_confirm::candidate::Shown;
+use deadheat_confirm::Proof;
 use deadheat_model::ObjectId;
 use deadheat_report::object_name::Name;
 use deadheat_report::weak::{Change, Operation, StaleRead, WeakMemory};
@@ -13,7 +13,7 @@ const MAX_READS: usize = 16;
 
 impl Names<'_> {
     /// `None` if the run has no stale read and no spurious failure.
-    pub fn weak_memory(&mut self, shown: &Shown) -> Option<WeakMemory> {
+    pub fn weak_memory(&mut self, shown: &Proof) -> Option<WeakMemory> {
         let records = &shown.run.records;
         let weak = records.weak.as_ref().filter(|weak| !weak.reads.is_empty())?;
         let context = Context::of(records, 0);
@@ -45,7 +45,7 @@ impl Names<'_> {
 }
 
 /// The name of an atomic. Only the steps of a trace know the memory of one that is on a stack.
-fn variable(described: &mut Described<'_>, address: u64, shown: &Shown) -> Name {
+fn variable(described: &mut Described<'_>, address: u64, shown: &Proof) -> Name {
     let mut steps = shown.story.iter().flat_map(|story| &story.steps);
     match steps.find(|step| step.access.is_some_and(|access| access.bytes.start == address)) {
         Some(step) => described.name(address, &step.memory),

@@ -93,7 +93,7 @@ struct Rank {
 }
 
 /// The order of these candidates.
-pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
+pub fn order(candidates: &[&Candidate], sites: &SiteIndex) -> Order {
     let (mut objects, mut causes) = (HashMap::new(), HashMap::new());
     let mut ranks = Vec::new();
     for candidate in candidates {
@@ -125,7 +125,7 @@ pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
 impl Order {
     /// Adds candidates that have had tries of their own with another input, and come behind those that it has: whether two
     /// statements can meet, and whether that harms, may depend on the input. So those of an object share tries with this one.
-    pub fn add_shared(&mut self, candidates: &[Candidate], sites: &SiteIndex) {
+    pub fn add_shared(&mut self, candidates: &[&Candidate], sites: &SiteIndex) {
         let mut of_objects = BTreeMap::<Object, Vec<usize>>::new();
         for (candidate, index) in candidates.iter().zip(self.causes.len()..) {
             of_objects.entry(Object::of(candidate, sites)).or_default().push(index);

@@ -5,10 +5,10 @@
 //! object that is handed from thread to thread under a lock. The reads-from pass leaves those out. It is the cheaper
 //! one for programs with such hand-offs, because it rarely needs its second run.
 
+use deadheat_confirm::run::plans::recorded_schedule;
 use deadheat_confirm::{Executor, Outcome, Records, Run, RunError};
-use deadheat_model::search::{Prefix, Reversals};
 pub use deadheat_planner::Passes;
-use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
+use deadheat_wire::plan::{Mode, Plan, Policy, Scheduling};
 use deadheat_wire::python::Label;
 use deadheat_wire::record::Notice;
 use std::collections::HashMap;
@@ -221,24 +221,4 @@ impl Detection {
 fn python_layout(run: &Run) -> Option<u64> {
     let layouts = run.records.labels.iter().filter(|(_, label)| **label == Label::Layout);
     layouts.map(|(hash, _)| *hash).min()
-}
-
-/// The time slices that a run recorded, as a policy. A run that recorded none is repeated by its own policy.
-fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
-    if records.searches.is_empty() || records.searches.iter().any(|observed| observed.truncated) {
-        return plan.scheduling();
-    }
-    let prefixes = records.searches.iter().map(|observed| {
-        let slices = observed.slices.clone();
-        (records.name(observed.process), Prefix { slices, reverse: None })
-    });
-    let search = Search {
-        base: Base::Fifo,
-        prefixes: prefixes.collect(),
-        reversals: Reversals::default(),
-    };
-    Scheduling {
-        policy: Policy::Search(Box::new(search)),
-        ..plan.scheduling()
-    }
 }

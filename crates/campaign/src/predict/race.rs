@@ -5,8 +5,8 @@ use crate::findings::describe::{Described, Names, ending, verdict};
 use crate::findings::stuck::Stuck;
 use crate::predict::candidate::{Candidate, fingerprint};
 use crate::program::context::Context;
-use deadheat_confirm::candidate::{Settled, Shown};
-use deadheat_confirm::{Case, Outcome, Run};
+use deadheat_confirm::candidate::Settled;
+use deadheat_confirm::{Case, Outcome, Proof, Run};
 use deadheat_model::FindingKind;
 use deadheat_report::finding::{Access, Channel, ChannelAtomics, Finding, HandOff, LockRemedy, Order, value};
 use deadheat_wire::record::{Meeting, Witness};
@@ -75,7 +75,7 @@ impl Names<'_> {
         })
     }
 
-    fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Shown, finding: &mut Finding) {
+    fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Proof, finding: &mut Finding) {
         let records = &shown.run.records;
         let of_pair = |n| deadheat_confirm::candidate::meetings(&case.targets, &shown.run).find(|m| m.number == n);
         let meeting = shown.meeting.and_then(of_pair);
@@ -101,6 +101,9 @@ impl Names<'_> {
                     .find(|o| (other.records.name(o.process), o.number) == (records.name(m.process), m.number))
             {
                 finding.orders.push(order(turned, other, &role));
+            }
+            if described.descriptor(m.arriving.access.bytes.start).is_some() {
+                (finding.orders.iter_mut()).for_each(|order| (order.before, order.after) = (None, None));
             }
         } else if let Some(u) = unordered {
             finding.accesses = described.accesses(candidate, &u.first, &u.second);

@@ -1,15 +1,7 @@
-//! Which candidates get directed tries.
-//!
-//! Every candidate that reads-from edges leave unordered gets them, unless it is proven already and other races on the
-//! same object have used up the runs that look for failures. Candidates that a hand-off orders are resolved by the
-//! search, which tests the edges; they get tries too only if those of all of them are affordable.
+//! Proves the candidates that detection saw unordered.
 
-use crate::predict::candidate::Candidate;
-use crate::predict::cause::Order;
-use deadheat_confirm::candidate::Settled;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
-use std::collections::HashMap;
 
 /// Where the runs of proofs end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,37 +42,4 @@ pub fn prove_unordered(
         }
     }
     Ok(())
-}
-
-/// Takes the candidates that a hand-off orders out of `order`.
-pub fn leave_out_hand_offs(order: &mut Order, candidates: &[Candidate]) {
-    let is_tried = |index: &usize| !candidates[*index].is_ordered;
-    order.alone.retain(is_tried);
-    order.together.iter_mut().for_each(|group| group.retain(is_tried));
-    order.together.retain(|group| !group.is_empty());
-}
-
-/// Settles the proven races beyond the first `per_object` of each object.
-pub fn limit_failure_search(order: &Order, cases: &mut [Case], per_object: usize) {
-    let mut tried: HashMap<usize, usize> = HashMap::new();
-    for &index in &order.alone {
-        let case = &mut cases[index];
-        if case.shown.is_none() || case.settled.is_some() {
-            continue;
-        }
-        let tried = tried.entry(order.objects[index]).or_default();
-        *tried += 1;
-        if *tried > per_object {
-            case.settled = Some(Settled::Proven);
-        }
-    }
-}
-
-/// Every edge is tested and these candidates stayed ordered: settles those that are not proven.
-pub fn resolve_hand_offs(candidates: &[Candidate], cases: &mut [Case]) {
-    for (candidate, case) in candidates.iter().zip(cases) {
-        if candidate.is_ordered && case.shown.is_none() {
-            case.settled = Some(Settled::HandOff);
-        }
-    }
 }

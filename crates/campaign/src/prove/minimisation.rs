@@ -2,13 +2,11 @@
 //!
 //! What is not minimised keeps its execution as it was found.
 
-use deadheat_confirm::candidate::{BadRun, Settled, Shown};
-use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::limits::MINIMISING_RUNS;
-use deadheat_confirm::minimise::{self, Minimal, Minimiser, Showing, Story};
+use deadheat_confirm::minimise::{self, Minimal, Minimiser, Showing};
 use deadheat_confirm::outcome::Outcome;
-use deadheat_confirm::{BadEnd, Case, Run, RunError};
-use deadheat_model::{Evidence, Harm, HarmKind, SiteId};
+use deadheat_confirm::{BadEnd, Proof, ProvenFailure, Run, RunError};
+use deadheat_model::{Harm, HarmKind};
 use deadheat_planner::Scope;
 use deadheat_wire::plan::Plan;
 
@@ -21,74 +19,16 @@ const WALKS: u32 = 16;
 /// A finding to be minimised.
 pub struct Task<'a> {
     /// Its execution.
-    pub shown: &'a mut Shown,
+    pub proof: &'a mut Proof,
     /// What a run must show to have the finding.
     pub showing: Showing,
-    harms: bool,
 }
-
-/// Tells the findings of a hunt apart, and changes when one gets another execution.
-pub type TaskKey = (u64, Vec<SiteId>, bool);
 
 impl Task<'_> {
-    /// See [`TaskKey`]. One run may prove many races.
-    pub fn key(&self) -> TaskKey {
-        let sites = match &self.showing {
-            Showing::Meets(pair) | Showing::MeetsAndEnds(pair, _) | Showing::Unordered(pair) => {
-                pair.first.first().into_iter().chain(pair.second.first()).copied().collect()
-            }
-            _ => Vec::new(),
-        };
-        (self.shown.hash, sites, self.harms)
+    /// Whether the finding includes a failure.
+    pub fn has_failure(&self) -> bool {
+        !matches!(self.showing, Showing::Meets(_) | Showing::Unordered(_))
     }
-}
-
-/// What the cases and bad runs have shown and is not minimised.
-pub fn tasks<'a>(
-    cases: impl Iterator<Item = &'a mut Case>,
-    rings: impl Iterator<Item = &'a mut CycleCase>,
-    bad: impl Iterator<Item = &'a mut BadRun>,
-) -> Vec<Task<'a>> {
-    let mut tasks: Vec<Task<'_>> = Vec::new();
-    for ring in rings {
-        if let Some(shown) = &mut ring.shown {
-            tasks.push(Task {
-                shown,
-                showing: Showing::Cycle(ring.places.clone()),
-                harms: true,
-            });
-        }
-        tasks.extend(ring.bad.iter_mut().map(of_bad));
-    }
-    tasks.extend(bad.map(of_bad));
-    for case in cases {
-        if let Some(shown) = case.shown.as_mut().filter(|_| case.settled != Some(Settled::Proven)) {
-            let harms = case.harm.is_some();
-            let pair = case.targets.clone();
-            let showing = match (harms, shown.evidence) {
-                (true, Evidence::Created) => Showing::MeetsAndEnds(pair, BadEnd::of(&shown.run)),
-                (_, Evidence::Created) => Showing::Meets(pair),
-                _ => Showing::Unordered(pair),
-            };
-            tasks.push(Task { shown, showing, harms });
-        }
-        tasks.extend(case.bad.iter_mut().map(of_bad));
-    }
-    // Of the runs with one failure, a report has the first that is minimised.
-    tasks.sort_by_key(|task| task.shown.story.is_none());
-    let mut ends: Vec<(BadEnd, bool)> = Vec::new();
-    tasks.retain(|task| match &task.showing {
-        Showing::Ends(end) if !task.shown.varies => {
-            let is_weak = task.shown.plan.extension.weak.is_some();
-            let is_new = !ends.iter().any(|known| known.0.same(end) && known.1 == is_weak);
-            ends.push((end.clone(), is_weak));
-            is_new
-        }
-        _ => true,
-    });
-    tasks.retain(|task| task.shown.story.is_none() && !task.shown.varies);
-    tasks.sort_by_key(|task| !task.harms);
-    tasks
 }
 
 /// Minimises each task in at most its number of runs. Returns whether the failures among them were finished.
@@ -97,23 +37,20 @@ pub fn minimise<'a, 'b: 'a>(
     tasks: impl Iterator<Item = (&'a mut Task<'b>, u32)>,
     jobs: usize,
 ) -> Result<bool, RunError> {
-    let wanted = Vec::from_iter(tasks.filter(|(task, most_runs)| task.harms || *most_runs >= 2 * EXTENSIONS));
-    let has_failure = wanted.iter().any(|(task, _)| task.harms);
-    let results = minimiser.executor.map(jobs, wanted, &|| false, |(task, most_runs)| {
+    let wanted = Vec::from_iter(tasks.filter(|(task, most_runs)| task.has_failure() || *most_runs >= 2 * EXTENSIONS));
+    let has_failure = wanted.iter().any(|(task, _)| task.has_failure());
+    let results = minimiser.executor.map(jobs, wanted, &|| false, |executor, (task, most_runs)| {
         let minimiser = Minimiser {
-            runs: (MINIMISING_RUNS / if task.harms { 1 } else { EXTENSIONS }).min(most_runs.div_ceil(EXTENSIONS)),
+            executor,
+            runs: (MINIMISING_RUNS / if task.has_failure() { 1 } else { EXTENSIONS }).min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser
         };
-        let Some(minimal) = minimiser.minimise(&task.shown.plan, &task.shown.run, &task.showing)? else {
+        let Some(minimal) = minimiser.minimise(&task.proof.plan, &task.proof.run, &task.showing)? else {
             return Ok(());
         };
-        let shown = &mut *task.shown;
-        if minimal.meeting.is_some() {
-            (shown.meeting, shown.other) = (minimal.meeting, minimal.other);
-        }
-        (shown.plan, shown.run, shown.hash) = (minimal.plan, minimal.run, minimal.hash);
+        let shown = &mut *task.proof;
         let is_unexplained = minimal.story.swap.is_none() && minimal.story.preemptions() == 0;
-        shown.story = Some(minimal.story);
+        shown.replace_run(minimal.into());
         if is_unexplained && matches!(task.showing, Showing::Ends(_)) && shown.plan.extension.weak.is_none() {
             explain_by_passing_run(minimiser, shown)?;
         }
@@ -139,7 +76,7 @@ fn best_walk(
 }
 
 /// A failure that needs no preemption has no switch to leave out. Its decisive steps are those that a passing run has in the other order.
-fn explain_by_passing_run(minimiser: Minimiser<'_>, shown: &mut Shown) -> Result<(), RunError> {
+fn explain_by_passing_run(minimiser: Minimiser<'_>, shown: &mut Proof) -> Result<(), RunError> {
     let Some((plan, run)) = best_walk(minimiser, &shown.plan, |run| Outcome::of(run) == Outcome::Exit(0))? else {
         return Ok(());
     };
@@ -168,10 +105,10 @@ fn averting(minimiser: Minimiser<'_>, failure: &Outcome, plan: &Plan, run: &Run)
 }
 
 /// The failure of a long loop can mostly happen in its first rounds too. Makes such a run the one that shows it, and returns whether there is one.
-pub fn shortened(minimiser: Minimiser<'_>, bad: &mut BadRun) -> Result<bool, RunError> {
-    let (fails, mut plan) = (Showing::Ends(bad.end()), bad.shown.plan.clone());
+pub fn shortened(minimiser: Minimiser<'_>, bad: &mut ProvenFailure) -> Result<bool, RunError> {
+    let (fails, mut plan) = (Showing::Ends(bad.end()), bad.proof.plan.clone());
     plan.extension.second.max_steps = Scope::BEGINNING_STEPS;
-    if bad.shown.run.records.counts().steps < 2 * Scope::BEGINNING_STEPS {
+    if bad.proof.run.records.counts().steps < 2 * Scope::BEGINNING_STEPS {
         return Ok(false);
     }
     let minimiser = Minimiser {
@@ -185,13 +122,12 @@ pub fn shortened(minimiser: Minimiser<'_>, bad: &mut BadRun) -> Result<bool, Run
     let Some(minimal) = minimiser.minimise(&plan, &run, &fails)? else {
         return Ok(false);
     };
-    (bad.shown.plan, bad.shown.run, bad.shown.hash) = (minimal.plan, minimal.run, minimal.hash);
-    bad.shown.story = Some(minimal.story);
+    bad.proof.replace_run(minimal.into());
     Ok(true)
 }
 
 /// Explains a failure of all ordinary runs by the fewest switches that make a run pass. Returns that passing execution.
-pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Result<Option<Shown>, RunError> {
+pub fn averted(minimiser: Minimiser<'_>, bad: &mut ProvenFailure, good: &Proof) -> Result<Option<Proof>, RunError> {
     let minimiser = Minimiser {
         runs: MINIMISING_RUNS,
         ..minimiser
@@ -200,33 +136,16 @@ pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Resu
         return Ok(None);
     }
     // The `cause` follows from the passing run, so that run should not depend on the seed or on the order of the search.
-    let walk = best_walk(minimiser, &bad.shown.plan, |run| Outcome::of(run) == Outcome::of(&good.run))?;
+    let walk = best_walk(minimiser, &bad.proof.plan, |run| Outcome::of(run) == Outcome::of(&good.run))?;
     let (plan, run) = walk.as_ref().map_or((&good.plan, &good.run), |(plan, run)| (plan, run));
     let Some(averting) = averting(minimiser, &bad.outcome, plan, run)? else {
         return Ok(None);
     };
-    if let Some(failing) = minimiser.minimise(&bad.shown.plan, &bad.shown.run, &Showing::Ends(bad.end()))? {
-        let swap = minimise::averted(&failing.story, &averting);
-        bad.shown.story = Some(Story {
-            swap,
-            passing: Some(Box::new(averting.story.clone())),
-            ..failing.story
-        });
-        (bad.shown.plan, bad.shown.run, bad.shown.hash) = (failing.plan, failing.run, failing.hash);
+    if let Some(mut failing) = minimiser.minimise(&bad.proof.plan, &bad.proof.run, &Showing::Ends(bad.end()))? {
+        failing.story.swap = minimise::averted(&failing.story, &averting);
+        failing.story.passing = Some(Box::new(averting.story.clone()));
+        bad.proof.replace_run(failing.into());
     }
-    bad.shown.other = Some(averting.run.clone());
-    Ok(Some(Shown {
-        plan: averting.plan,
-        run: averting.run,
-        hash: averting.hash,
-        ..good.clone()
-    }))
-}
-
-fn of_bad(bad: &mut BadRun) -> Task<'_> {
-    Task {
-        showing: Showing::Ends(bad.end()),
-        shown: &mut bad.shown,
-        harms: true,
-    }
+    bad.proof.other = Some(averting.proof.run.clone());
+    Ok(Some(averting.proof))
 }

@@ -1,16 +1,16 @@
-//! Proves the failures and races that a run with stale reads has shown, with the fewest stale reads.
+//! Proves the races that a run with stale reads has shown, with the fewest stale reads.
 
 use crate::predict::candidate::{Candidate, Candidates};
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;
-use deadheat_confirm::candidate::{BadRun, Settled, Shown, meetings};
-use deadheat_confirm::ends::stalled::is_stalled_failure;
+use deadheat_confirm::candidate::{Settled, meetings};
+use deadheat_confirm::failure::happened;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::weak::choices;
-use deadheat_confirm::{BadEnd, Case, Outcome, Run, RunError};
+use deadheat_confirm::{Case, Outcome, Proof, Run, RunError};
 use deadheat_model::Evidence;
 use deadheat_planner::BATCH;
-use deadheat_wire::plan::{Mode, Plan, Targets};
+use deadheat_wire::plan::{Plan, Targets};
 
 /// See the module.
 pub struct WeakProofs<'a> {
@@ -21,48 +21,6 @@ pub struct WeakProofs<'a> {
 }
 
 impl WeakProofs<'_> {
-    /// The same schedule in a run that watches these statements.
-    fn watching(&self, detection: &Detection, targets: Targets) -> Plan {
-        Plan {
-            functions: None,
-            poison: self.judge.rules.plan.poison,
-            ..detection.plan_in(Mode::Confirm(targets))
-        }
-    }
-
-    /// The failure of the run, if it has one that the baseline lacks and that repeats.
-    pub fn failure(&self, detection: &Detection) -> Result<Option<BadRun>, RunError> {
-        let (judge, first) = (self.judge, &detection.first);
-        let outcome = Outcome::of(first);
-        let is_ordinary = self
-            .phase
-            .ordinary
-            .as_ref()
-            .is_some_and(|fifo| fifo.outcome.alike(&outcome) && !is_stalled_failure(&fifo.run));
-        if is_ordinary || judge.baseline.harm(&outcome).is_none() {
-            return Ok(None);
-        }
-        if is_stalled_failure(first) {
-            return match judge.set_aside(&detection.plan, first) {
-                Some(limited) => self.failure(&Detection::first_run(judge.executor, limited, true)?),
-                None => Ok(None),
-            };
-        }
-        let atomics = Targets {
-            atomics: true,
-            ..Targets::default()
-        };
-        // With the quarantine the same bug may end in another way.
-        let end = BadEnd::of(first);
-        let fails = |run: &Run| judge.baseline.harm(&Outcome::of(run)).is_some() && !is_stalled_failure(run);
-        let fails_alike = |run: &Run| BadEnd::of(run).same(&end) && !is_stalled_failure(run);
-        let fewest = match judge.with_fewest(&self.watching(detection, atomics), choices(first), &fails)? {
-            None => judge.with_fewest(&detection.plan, choices(first), &fails_alike)?,
-            fewest => fewest,
-        };
-        fewest.map_or(Ok(None), |(plan, run)| judge.failure(&plan, &run))
-    }
-
     /// The races that the run left unordered.
     pub fn races(&self, detection: &Detection) -> Vec<Candidate> {
         let mut candidates = Candidates::default();
@@ -81,7 +39,9 @@ impl WeakProofs<'_> {
             false => self.meeting(&case, detection)?,
         };
         if case.shown.is_none() {
-            let plan = self.watching(detection, case.targets.clone());
+            let plan = self
+                .judge
+                .watching(&detection.plan, &detection.first, case.targets.clone());
             case.note_unseen(&self.judge.executor.run(&plan)?);
         }
         (case.tries, case.hits) = (1, case.shown.is_some().into());
@@ -90,20 +50,33 @@ impl WeakProofs<'_> {
     }
 
     /// The detection run again, with the fewest stale reads that leave the accesses unordered.
-    fn unordered(&self, case: &Case, detection: &Detection) -> Result<Option<Shown>, RunError> {
-        let plan = self.watching(detection, case.targets.clone());
+    fn unordered(&self, case: &Case, detection: &Detection) -> Result<Option<Proof>, RunError> {
+        let plan = self
+            .judge
+            .watching(&detection.plan, &detection.first, case.targets.clone());
         let races = |run: &Run| case.unordered(run).is_some() && !Outcome::of(run).inconclusive();
         let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&detection.first), &races)? else {
             return Ok(None);
         };
-        Ok(self.judge.happened(&plan, &run)?.map(|shown| Shown {
-            evidence: Evidence::Unordered,
-            ..shown
-        }))
+        self.proof(Evidence::Unordered, &plan, &run, None)
+    }
+
+    fn proof(
+        &self,
+        evidence: Evidence,
+        plan: &Plan,
+        run: &Run,
+        meeting: Option<u32>,
+    ) -> Result<Option<Proof>, RunError> {
+        let mut proof = happened(self.judge.executor, plan, run)?;
+        proof
+            .iter_mut()
+            .for_each(|proof| (proof.evidence, proof.meeting) = (evidence, meeting));
+        Ok(proof)
     }
 
     /// A directed run in which stale reads let both threads stand at their accesses.
-    fn meeting(&self, case: &Case, detection: &Detection) -> Result<Option<Shown>, RunError> {
+    fn meeting(&self, case: &Case, detection: &Detection) -> Result<Option<Proof>, RunError> {
         let targets = Targets {
             unordered: false,
             ..case.targets.clone()
@@ -119,11 +92,7 @@ impl WeakProofs<'_> {
             if races(&run)
                 && let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&run), &races)?
             {
-                return Ok(self.judge.happened(&plan, &run)?.map(|shown| Shown {
-                    evidence: Evidence::Created,
-                    meeting: met(&run),
-                    ..shown
-                }));
+                return self.proof(Evidence::Created, &plan, &run, met(&run));
             }
         }
         Ok(None)

@@ -13,8 +13,9 @@ use crate::findings::output;
 use crate::options::{Hunt, HuntError, Options};
 use crate::program::input::Input;
 use crate::store::token::Token;
+use deadheat_confirm::proof::repeat;
 use deadheat_confirm::{BadEnd, Baseline, Outcome, Run, RunError, Stage, StageOptions};
-use deadheat_model::{Harm, HarmKind, Verdict};
+use deadheat_model::{Evidence, Harm, HarmKind, Verdict};
 use deadheat_planner::SAMPLE;
 use deadheat_planner::policies::Policies;
 use deadheat_report::flaky::{Experiment, Factor, Failure, Flakiness, Native, Replay};
@@ -146,7 +147,7 @@ impl Lab<'_> {
         make: &(dyn Fn(u32) -> Result<Run, RunError> + Sync),
     ) -> Result<Vec<(u32, Run)>, RunError> {
         let (stage, numbers) = (&self.stage, (first..all.min(first.saturating_add(SAMPLE))).collect());
-        let runs = (stage.executor()).map(self.options.jobs, numbers, &|| false, |number| {
+        let runs = (stage.executor()).map(self.options.jobs, numbers, &|| false, |_, number| {
             Ok((number, make(number)?))
         });
         let mut runs = runs.into_iter().collect::<Result<Vec<(u32, Run)>, RunError>>()?;
@@ -186,16 +187,18 @@ impl Lab<'_> {
             for (number, run) in self.batch(runs, all, &|number| self.stage.executor().run(&plan(number)))? {
                 runs += 1;
                 let end = BadEnd::of(&run);
-                let (Some(harm), Some(hash)) = (Outcome::of(&run).as_harm(), run.records.schedule_hash()) else {
+                let Some(harm) = Outcome::of(&run).as_harm() else {
                     continue;
                 };
                 let matches = self.matches(&run);
                 if matches != Some(true) && (found == MAX_FAILURES || self.ends.iter().any(|known| known.same(&end))) {
                     continue;
                 }
-                let again = self.stage.executor().repeat(&plan(number))?;
-                if again.records.schedule_hash() == Some(hash) && BadEnd::of(&again).same(&end) {
-                    let token = Token::new(self.input.program, self.input.hash(), &plan(number), hash).encode();
+                let plan = plan(number);
+                let repeated = repeat(self.stage.executor(), &plan, &run)?;
+                let repeated = repeated.filter(|repeated| BadEnd::of(&repeated.again).same(&end));
+                if let Some(proof) = repeated.and_then(|repeated| repeated.proof(Evidence::Happened, |_| false)) {
+                    let token = Token::new(self.input.program, self.input.hash(), &plan, proof.hash()).encode();
                     let replay = Replay::Command(unstored::command(&token, &self.input));
                     self.result.failures.push(Failure {
                         factor,

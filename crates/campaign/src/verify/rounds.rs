@@ -15,6 +15,7 @@ use deadheat_confirm::{Baseline, Program, replay};
 use deadheat_planner::{Cost, Scope, price};
 use deadheat_report::Notice;
 use deadheat_report::verification::{Answer, Comparison, Verification, needs_failure_search};
+use deadheat_wire::plan::Plan;
 use std::time::{Duration, Instant};
 
 /// A failure gets this many times the runs that the old build had, in at most [`MAX_ROUNDS`] hunts, or this many times the price.
@@ -131,28 +132,30 @@ impl Rounds<'_> {
                 replay::schedule_plan(&execution.plan, &Vec::from_iter(switches.cloned()))
             }
         };
-        let options = Options {
-            extent: Extent::Confirm(Vec::new()),
-            warnings: aims.into(),
-            first_schedule: Some(self.target.execution.as_ref().map_or_else(Baseline::plan, schedule)),
+        let old = self.target.execution.as_ref().map_or_else(Baseline::plan, schedule);
+        let within = |bound: Option<u64>, schedule: Plan| Options {
+            extent: Extent::Verify {
+                schedule: schedule.into(),
+                max_steps: bound.unwrap_or(0),
+            },
+            warnings: aims.clone().into(),
+            tries: self.affordable_tries(bound, aims.len()),
+            budget: self.time_left(),
             ..self.options.clone()
         };
-        let within = |bound: Option<u64>| Options {
-            max_directed_steps: bound.unwrap_or(0),
-            tries: self.affordable_tries(bound, options.warnings.len()),
-            budget: self.time_left(),
-            ..options.clone()
-        };
-        let own = self.finished_round(&within(self.bound()))?;
+        let own = self.finished_round(&within(self.bound(), old.clone()))?;
         let steps = self.default_run.map_or(u64::MAX, |run| run.counts().steps);
         if !is_unreached(&own) || self.bound().is_none_or(|bound| bound >= steps) {
             return Ok(Some(own));
         }
         // Statements that come later than the bound get whole runs. Those of a very long test switch threads only at the statements.
-        let mut whole = within(None);
-        if self.is_very_long() {
-            (whole.switch, whole.first_schedule) = (0, Some(Baseline::plan()));
-        }
+        let whole = match self.is_very_long() {
+            true => Options {
+                switch: 0,
+                ..within(None, Baseline::plan())
+            },
+            false => within(None, old),
+        };
         let mut whole = self.finished_round(&whole)?;
         whole.stats.runs += own.stats.runs;
         Ok(Some(whole))

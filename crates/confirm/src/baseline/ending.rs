@@ -5,7 +5,7 @@
 
 use super::{fifo, ready};
 use crate::outcome::Outcome;
-use crate::outcome::ends::stalled::{TOLERATED_NS, is_stalled_failure};
+use crate::outcome::stall::{TOLERATED_NS, is_stalled_failure};
 use crate::run::{Run, RunError, plans};
 use crate::stage::Executor;
 use deadheat_wire::extension::Ending;
@@ -36,7 +36,7 @@ pub(super) struct FirstRuns {
 }
 
 impl FirstRuns {
-    pub fn take(executor: Executor<'_>, count: usize) -> Result<FirstRuns, RunError> {
+    pub fn take(executor: Executor<'_>, count: usize, must_end: bool) -> Result<FirstRuns, RunError> {
         let under = |ending: Ending| -> Result<(Plan, Vec<Run>), RunError> {
             let plan = plans::baseline().with_ending(ending);
             fifo(executor, &plan, count).map(|runs| (plan, runs))
@@ -77,6 +77,9 @@ impl FirstRuns {
             if stuck_after.is_some() {
                 (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
             }
+        } else if must_end && stuck_after.is_some() && runs.iter().any(threads) {
+            // A program that serves would be searched up to a bound. A test that is stuck is a finding.
+            (plan, runs) = under(Ending::after(0))?;
         } else if runs.iter().any(threads) && !executor.has_client() && runs.iter().any(reaches_bound) {
             let steps = affordable_steps(executor)?;
             (plan, runs) = under(Ending::Bounded { steps })?;
@@ -117,7 +120,6 @@ fn without_stall(executor: Executor<'_>, plan: &Plan, runs: &[Run]) -> Result<Op
     if Outcome::of(&executor.run(&limited)?) != Outcome::Exit(0) {
         return Ok(None);
     }
-    executor.ends.stalled.note(plan, failed);
     Ok(Some(limited))
 }
 

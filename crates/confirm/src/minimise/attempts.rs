@@ -1,7 +1,7 @@
 //! Attempts of a minimisation: runs with some of the recorded switches alone.
 
 use super::Showing;
-use crate::outcome::ends::stalled::is_stalled_failure;
+use crate::outcome::stall::is_stalled_failure;
 use crate::run::plans::with;
 use crate::run::{Run, RunError};
 use crate::stage::Executor;

@@ -5,12 +5,16 @@
 //! again under a lower limit, for as long as one of them still fails.
 
 use super::{Minimiser, Showing};
-use crate::outcome::ends::stalled::{Example, StalledFailure, TOLERATED_NS, has_long_stall, stall_ms, stall_ns};
-use crate::outcome::shown::Shown;
+use crate::outcome::bad_end::BadEnd;
+use crate::outcome::log::Example;
+use crate::outcome::stall::{TOLERATED_NS, has_long_stall, stall_ms, stall_ns};
 use crate::run::{Run, RunError};
+use crate::verdict::failure::happened;
 use crate::verdict::judge::Judge;
+use crate::verdict::proof::Proof;
 use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::Plan;
+use std::sync::Arc;
 
 /// How often the limit is lowered at most, and the part of the shortest stall by which it is.
 const MAX_ROUNDS: u32 = 4;
@@ -19,19 +23,24 @@ const STEP_DIVISOR: u64 = 8;
 const RUNS_PER_ROUND: u32 = 4;
 
 impl Minimiser<'_> {
-    /// The repeated run with the shortest stall that the failure's examples lead to. That stall may turn out to be no long one.
-    pub fn shortest_stall(&self, judge: Judge<'_>, failure: &StalledFailure) -> Result<Option<Shown>, RunError> {
-        let showing = Showing::Ends(failure.end.clone());
-        let mut best = failure.shortest.clone();
-        for Example { plan, run } in &failure.examples {
-            let improves = |best: &Shown| stall_ms(run) < stall_ms(&best.run) && plan.extension.weak.is_none();
+    /// The proof with the shortest stall that these examples of a failure lead to, unless the `known` one is shorter. That stall may
+    /// turn out to be no long one.
+    pub fn shortest_stall(
+        &self,
+        judge: Judge<'_>,
+        (end, examples): (&BadEnd, &[Arc<Example>]),
+        known: Option<Proof>,
+    ) -> Result<Option<Proof>, RunError> {
+        let (showing, mut best) = (Showing::Ends(end.clone()), known);
+        for Example { plan, run } in examples.iter().map(|example| &**example) {
+            let improves = |best: &Proof| stall_ms(run) < stall_ms(&best.run) && plan.extension.weak.is_none();
             let limit = judge.stall_limit(run);
             // The same switches may do without the stall, where the policy that chose them takes another course.
             if !(self.stop)()
                 && let Some(minimal) = self.minimise(&judge.limited(plan, limit), run, &showing)?
-                && !has_long_stall(&minimal.run)
+                && !has_long_stall(&minimal.proof.run)
             {
-                return self.repeated(judge, &minimal.plan, &minimal.run, &showing);
+                return self.repeated(judge, &minimal.proof.plan, &minimal.proof.run, &showing);
             }
             if best.as_ref().is_none_or(improves) {
                 best = self.measured(judge, plan, run, &showing)?.or(best);
@@ -41,7 +50,7 @@ impl Minimiser<'_> {
             let Some(known) = best.as_ref().filter(|known| has_long_stall(&known.run)) else {
                 break;
             };
-            match self.shorter(judge, &failure.examples, stall_ns(&known.run), &showing)? {
+            match self.shorter(judge, examples, stall_ns(&known.run), &showing)? {
                 Some(shorter) => best = Some(shorter),
                 None => break,
             }
@@ -53,10 +62,10 @@ impl Minimiser<'_> {
     fn shorter(
         &self,
         judge: Judge<'_>,
-        examples: &[Example],
+        examples: &[Arc<Example>],
         known_ns: u64,
         showing: &Showing,
-    ) -> Result<Option<Shown>, RunError> {
+    ) -> Result<Option<Proof>, RunError> {
         let ns = (known_ns - known_ns / STEP_DIVISOR).max(TOLERATED_NS);
         for example in examples.iter().take_while(|_| !(self.stop)()) {
             let limit = judge.stall_limit(&example.run);
@@ -70,7 +79,7 @@ impl Minimiser<'_> {
     }
 
     /// As [`Self::repeated`]. In a program that works until deadlines, the run is made again without counting work as a stall.
-    fn measured(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Shown>, RunError> {
+    fn measured(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Proof>, RunError> {
         let limit = judge.stall_limit(run);
         if limit.fast_steps > 0 {
             return self.repeated(judge, plan, run, showing);
@@ -84,17 +93,16 @@ impl Minimiser<'_> {
     }
 
     /// The run if it repeats, minimised unless that makes its stall longer. A timing assumption of very long runs is not minimised.
-    fn repeated(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Shown>, RunError> {
-        let Some(mut shown) = judge.happened(plan, run)? else {
+    fn repeated(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Proof>, RunError> {
+        let Some(mut shown) = happened(judge.executor, plan, run)? else {
             return Ok(None);
         };
         if !(self.stop)()
             && (self.runs > 1 || !has_long_stall(run))
             && let Some(minimal) = self.minimise(plan, run, showing)?
-            && (!has_long_stall(&minimal.run) || stall_ms(&minimal.run) <= stall_ms(run))
+            && (!has_long_stall(&minimal.proof.run) || stall_ms(&minimal.proof.run) <= stall_ms(run))
         {
-            (shown.plan, shown.run, shown.hash) = (minimal.plan, minimal.run, minimal.hash);
-            shown.story = Some(minimal.story);
+            shown.replace_run(minimal.into());
         }
         Ok(Some(shown))
     }

@@ -2,10 +2,10 @@
 
 use super::{Minimal, deviations};
 use crate::outcome::Outcome;
-use crate::outcome::shown::{Story, Swap, at_one_object};
-use deadheat_model::ThreadId;
+use crate::outcome::story::{Story, Swap, at_one_object};
+use deadheat_model::{ObjectKind, ThreadId};
 use deadheat_wire::plan::Deviation;
-use deadheat_wire::record::{Meeting, Step};
+use deadheat_wire::record::{Meeting, Step, StepKind};
 
 /// The steps that are searched for one that is not a test harness's.
 const MAX_HELD_BACK: usize = 64;
@@ -27,8 +27,22 @@ pub fn averted(failing: &Story, averting: &Minimal) -> Option<Swap> {
         all.nth(times).map(|(n, _)| n)
     };
     let (first, second) = (there(swap.second)?, there(swap.first)?);
-    let outcome = Outcome::of(&averting.run);
+    let outcome = Outcome::of(&averting.proof.run);
+    let (first, second) = signal_and_wait(&failing.steps, first, second).unwrap_or((first, second));
     (first < second).then_some(Swap { first, second, outcome })
+}
+
+/// If two steps take one mutex, the signal in the first critical section and the wait in the second that comes too late for it.
+fn signal_and_wait(steps: &[Step], first: usize, second: usize) -> Option<(usize, usize)> {
+    let lock = steps[first].object.filter(|lock| lock.0 == ObjectKind::Mutex && steps[second].object == Some(*lock));
+    let in_section = |from: usize, kinds: &[StepKind]| {
+        let own = (from + 1..steps.len()).filter(|at| steps[*at].thread == steps[from].thread);
+        let mut section = own.take_while(|at| steps[*at].object != lock);
+        section.find(|at| kinds.contains(&steps[*at].kind) && matches!(steps[*at].object, Some((ObjectKind::Condition, _))))
+    };
+    let signal = lock.and_then(|_| in_section(first, &[StepKind::Gives]))?;
+    let wait = in_section(second, &[StepKind::Takes, StepKind::Waits])?;
+    at_one_object(&steps[signal], &steps[wait]).then_some((signal, wait))
 }
 
 /// The two accesses of a meeting.
@@ -86,9 +100,17 @@ pub(super) fn of_switch(
     let at_object = later().find(|(_, s)| at_one_object(s, pending));
     let resumed = story.steps.iter().enumerate().skip(second + 1).find(|(_, s)| own(s));
     let is_overtaken = |(at, _): (usize, &Step)| resumed.is_none_or(|(resumed, _)| at < resumed);
+    // A thread that was preempted earlier makes its step when it runs again, although the trace has that step before the preemption.
+    let made_meanwhile = || {
+        let meanwhile = 2 * step..story.time(pending);
+        let is_made = |s: &Step| !own(s) && conflicts(s, pending) && meanwhile.contains(&story.time(s));
+        let first = story.steps[..second].iter().rposition(is_made);
+        Some((first.filter(|_| !needed.waits)?, second))
+    };
     let (first, second) = match at_object {
         _ if is_harness(pending) => held_back()?,
         Some(other) if is_overtaken(other) => (other.0, second),
+        _ if let Some(steps) = made_meanwhile() => steps,
         // Nothing happens to the object before the thread runs again. A read has then not mattered, but a further step has.
         _ => held_back().filter(|_| only_reads(pending)).or_else(|| {
             let next = later().take(MAX_HELD_BACK).find(|(_, s)| !is_harness(s));

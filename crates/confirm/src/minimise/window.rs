@@ -5,7 +5,7 @@
 
 use super::attempts::Attempts;
 use super::{DECISIVE, Minimal, Minimiser};
-use crate::outcome::shown::{Story, Window, at_one_object};
+use crate::outcome::story::{Story, Window, at_one_object};
 use crate::run::RunError;
 use crate::run::plans::{walk, with};
 use deadheat_wire::extension::AtomicRegion;
@@ -71,7 +71,7 @@ impl Minimiser<'_> {
                 .steps
                 .iter()
                 .find(|next| next.thread == own.of && next.step >= step);
-            pending.is_some_and(|pending| (self.is_harness)(&minimal.run, story.process, pending))
+            pending.is_some_and(|pending| (self.is_harness)(&minimal.proof.run, story.process, pending))
         };
         let Some(at) = kept
             .iter()

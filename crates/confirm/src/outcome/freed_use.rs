@@ -97,21 +97,8 @@ pub fn told(freed_use: &FreedUse) -> String {
     format!("T{by} {done} {block} {freed}")
 }
 
-/// A use in an ordinary run.
-#[derive(Clone, Debug)]
-pub struct OrdinaryUse {
-    /// What was done.
-    pub freed_use: Of<FreedUse>,
-    /// What names its addresses.
-    pub context: Records,
-    pub(crate) plan: Plan,
-    pub(crate) hash: Option<u64>,
-    /// Where a repetition ends if the run did not.
-    pub(crate) observations: u32,
-}
-
 /// What is the same of one use in all runs.
-pub(crate) fn key(freed_use: &Of<FreedUse>, records: &Records) -> (HarmKind, FreedUsePlace) {
+pub fn key(freed_use: &Of<FreedUse>, records: &Records) -> (HarmKind, FreedUsePlace) {
     (harm_kind(freed_use.kind), FreedUsePlace::of(freed_use, records))
 }
 
@@ -119,62 +106,26 @@ pub(crate) fn key(freed_use: &Of<FreedUse>, records: &Records) -> (HarmKind, Fre
 #[derive(Debug, Default)]
 pub struct OrdinaryUses {
     known: Mutex<HashSet<(HarmKind, FreedUsePlace)>>,
-    /// For the reader: the first records of each.
-    told: Mutex<Vec<OrdinaryUse>>,
     /// Plans' sets of statements, by their bytes, that were looked at.
     asked: Mutex<HashSet<Vec<u8>>>,
 }
 
-/// Uses in ordinary runs that are told of.
-const TOLD: usize = 8;
-
 impl OrdinaryUses {
-    /// The ordinary run under this plan showed these; they leave its records.
-    pub fn learn(&self, plan: &Plan, records: &mut Records) {
-        let freed_uses = std::mem::take(&mut records.freed_uses);
-        let (Ok(mut known), Ok(mut told)) = (self.known.lock(), self.told.lock()) else {
-            return;
-        };
-        for freed_use in freed_uses {
-            if known.insert(key(&freed_use, records)) && told.len() < TOLD {
-                let context = Records {
-                    modules: records.modules.clone(),
-                    processes: records.processes.clone(),
-                    ..Records::default()
-                };
-                told.push(OrdinaryUse {
-                    freed_use,
-                    context,
-                    plan: plan.clone(),
-                    hash: records.schedule_hash(),
-                    observations: records.observations,
-                });
-            }
+    /// Learns the uses of a run under the default schedule, and sets them apart in its records.
+    pub fn learn(&self, records: &mut Records) {
+        if let Ok(mut known) = self.known.lock() {
+            known.extend(records.freed_uses.iter().map(|freed_use| key(freed_use, records)));
         }
+        self.set_apart(records);
     }
 
-    /// Takes those that are known out of a run's records.
-    pub fn leave_out(&self, records: &mut Records) {
-        if records.freed_uses.is_empty() {
-            return;
-        }
+    /// Moves the known uses of a run to [`Records::baseline_uses`].
+    pub fn set_apart(&self, records: &mut Records) {
         let Ok(known) = self.known.lock() else { return };
-        let mut freed_uses = std::mem::take(&mut records.freed_uses);
-        freed_uses.retain(|m| !known.contains(&key(m, records)));
-        records.freed_uses = freed_uses;
-    }
-
-    /// Whether a thread of an ordinary run that ended in a deadlock waits for an object in a freed block: what is left in the
-    /// block decides whether it ever comes back.
-    pub fn blocks(&self, records: &Records) -> bool {
-        let (Some(deadlock), Ok(told)) = (&records.deadlock, self.told.lock()) else {
-            return false;
-        };
-        let lies_in = |address: u64, block: &FreedUse| (block.start..block.start + block.len).contains(&address);
-        deadlock.threads.iter().any(|t| match t.reason {
-            WaitReason::Object(_, object) => told.iter().any(|seen| lies_in(object.address, &seen.freed_use)),
-            _ => false,
-        })
+        let all = std::mem::take(&mut records.freed_uses).into_iter();
+        let (usual, others): (Vec<_>, Vec<_>) = all.partition(|freed_use| known.contains(&key(freed_use, records)));
+        records.baseline_uses.extend(usual);
+        records.freed_uses = others;
     }
 
     /// The ordinary run that tells whether what this plan's run showed is ordinary; none if it was made.
@@ -188,17 +139,22 @@ impl OrdinaryUses {
         let fresh = self.asked.lock().is_ok_and(|mut asked| asked.insert(ordinary.encode()));
         fresh.then_some(ordinary)
     }
+}
 
-    /// Those that are told of, in the order in which they were seen.
-    pub fn told(&self) -> Vec<OrdinaryUse> {
-        self.told.lock().map(|told| told.clone()).unwrap_or_default()
-    }
+/// Whether a thread of a deadlock waits for an object in a block that the default schedule uses after it was freed. What is left in
+/// the block then decides whether the thread ever comes back.
+pub fn waits_in_freed_block(records: &Records) -> bool {
+    let lies_in = |address: u64, block: &FreedUse| (block.start..block.start + block.len).contains(&address);
+    let mut threads = records.deadlock.iter().flat_map(|deadlock| &deadlock.threads);
+    threads.any(|thread| match thread.reason {
+        WaitReason::Object(_, object) => records.baseline_uses.iter().any(|used| lies_in(object.address, used)),
+        _ => false,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::plans;
     use crate::run::records::Process;
     use deadheat_model::{ObjectId, ObjectKind, ThreadId};
     use deadheat_wire::record::{Deadlock, Module, Waiting};
@@ -234,14 +190,14 @@ mod tests {
     #[test]
     fn what_ordinary_runs_show_is_left_out_wherever_it_was_loaded() {
         let ordinary = OrdinaryUses::default();
-        ordinary.learn(&plans::baseline(), &mut freed_twice(0x30, 0x1000));
+        ordinary.learn(&mut freed_twice(0x30, 0x1000));
         let mut same = freed_twice(0x30, 0x7000);
-        ordinary.leave_out(&mut same);
+        ordinary.set_apart(&mut same);
         assert!(same.freed_uses.is_empty());
         let mut other = freed_twice(0x34, 0x7000);
-        ordinary.leave_out(&mut other);
+        ordinary.set_apart(&mut other);
         assert_eq!(other.freed_uses.len(), 1);
-        assert_eq!(ordinary.told().len(), 1);
+        assert_eq!((same.baseline_uses.len(), other.baseline_uses.len()), (1, 0));
     }
 
     #[test]
@@ -249,7 +205,7 @@ mod tests {
         let ordinary = OrdinaryUses::default();
         let mut records = freed_twice(0x30, 0);
         records.freed_uses[0].record.kind = FreedUseKind::Synchronisation;
-        ordinary.learn(&plans::baseline(), &mut records);
+        ordinary.learn(&mut records);
         let waits_for = |address: u64| {
             let mutex = ObjectId { address, generation: 0 };
             let waiting = Waiting {
@@ -261,12 +217,12 @@ mod tests {
             };
             Records {
                 deadlock: Some(Deadlock { threads: vec![waiting] }.into()),
-                ..freed_twice(0x30, 0)
+                ..records.clone()
             }
         };
-        assert!(ordinary.blocks(&waits_for(0x5010)));
-        assert!(!ordinary.blocks(&waits_for(0x5018)));
-        assert!(!ordinary.blocks(&records));
+        assert!(waits_in_freed_block(&waits_for(0x5010)));
+        assert!(!waits_in_freed_block(&waits_for(0x5018)));
+        assert!(!waits_in_freed_block(&records));
     }
 
     #[test]

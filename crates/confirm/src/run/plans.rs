@@ -1,8 +1,14 @@
 //! Plans that several layers build: the baseline plan, and variants of a given plan.
 
 use crate::run::Run;
-use deadheat_wire::extension::{Extension, StallLimit};
-use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, Switch, Targets};
+use crate::run::records::Records;
+use deadheat_model::ThreadId;
+use deadheat_model::search::{Prefix, Reversals};
+use deadheat_wire::extension::{Ending, Extension, StallLimit};
+use deadheat_wire::plan::{Base, Deviation, Mode, Plan, Policy, Scheduling, Search, Switch, Targets};
+
+/// A run that takes this many times the steps of the first wakes its sleepers early. After as many times the time, it is stopped.
+pub const RUNAWAY_FACTOR: u32 = 20;
 
 /// The plan of the baseline runs. Atomics and back edges are on, so that spin loops yield and loops are counted.
 pub(crate) fn baseline() -> Plan {
@@ -79,6 +85,53 @@ pub fn walk(plan: &Plan, seed: u32) -> Plan {
             seed: seed.into(),
             switch,
         },
+        ..plan.clone()
+    }
+}
+
+/// The time slices that a run recorded, as a policy. A run that recorded none is repeated by its own policy.
+pub fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
+    if records.searches.is_empty() || records.searches.iter().any(|observed| observed.truncated) {
+        return plan.scheduling();
+    }
+    let prefixes = records.searches.iter().map(|observed| {
+        let slices = observed.slices.clone();
+        (records.name(observed.process), Prefix { slices, reverse: None })
+    });
+    let search = Search {
+        base: Base::Fifo,
+        prefixes: prefixes.collect(),
+        reversals: Reversals::default(),
+    };
+    Scheduling {
+        policy: Policy::Search(Box::new(search)),
+        ..plan.scheduling()
+    }
+}
+
+/// Whether a run has had many times the scheduling points of the baseline run that its plan knows.
+pub fn is_runaway(plan: &Plan, run: &Run) -> bool {
+    /// Spin loops alone make a short run many times longer.
+    const LEAST_STEPS: u64 = 1 << 10;
+    let Ending::Measured { steps, .. } = plan.extension.ending else {
+        return false;
+    };
+    run.records.steps / u64::from(RUNAWAY_FACTOR) >= steps.max(LEAST_STEPS)
+}
+
+/// The plan that follows the recorded switches of a run, and then goes on under the default schedule, in which no thread starves.
+pub(crate) fn continued_fairly(plan: &Plan, run: &Run) -> Plan {
+    let mut switches = run.records.switches.to_vec();
+    // A replay falls back to the default schedule at a switch to a thread that does not exist.
+    let end = switches.last().map(|last| Switch {
+        step: last.step + 1,
+        to: ThreadId(u32::MAX),
+        timeout: false,
+        ..*last
+    });
+    switches.extend(end);
+    Plan {
+        policy: Policy::Replay { switches },
         ..plan.clone()
     }
 }

@@ -109,6 +109,8 @@ pub struct Records {
     pub misuses: Vec<Of<Misuse>>,
     /// Uses of freed blocks, in order, but for those that ordinary runs show too.
     pub freed_uses: Vec<Of<FreedUse>>,
+    /// The uses of freed blocks that the default schedule shows too.
+    pub baseline_uses: Vec<Of<FreedUse>>,
     /// The deadlock that ended the run.
     pub deadlock: Option<Of<Deadlock>>,
     /// The hang that ended the run.

@@ -3,7 +3,7 @@
 //! The functions of [`Stage`] that start a process are private to its module, and this file alone calls them for others.
 
 use super::{Begin, Run, RunError, Stage, workers};
-use crate::outcome::ends::Ends;
+use crate::outcome::log::Log;
 use crate::run::isolation::Isolation;
 use deadheat_model::cost::Cost;
 use deadheat_wire::plan::{Mode, Plan, Policy};
@@ -55,14 +55,16 @@ impl Account {
 pub struct Executor<'a> {
     stage: &'a Stage,
     account: Option<&'a Account>,
+    log: Option<&'a Log>,
 }
 
 impl Stage {
-    /// The executor of runs that no search pays for.
+    /// The executor of runs that no search pays for, and whose signs the caller reads itself.
     pub fn executor(&self) -> Executor<'_> {
         Executor {
             stage: self,
             account: None,
+            log: None,
         }
     }
 }
@@ -84,6 +86,30 @@ impl<'a> Executor<'a> {
         }
     }
 
+    /// An executor whose runs are added to this log.
+    pub fn logging(self, log: &'a Log) -> Executor<'a> {
+        Executor { log: Some(log), ..self }
+    }
+
+    /// The same executor for another stage of the program.
+    pub(crate) fn on(self, stage: &'a Stage) -> Executor<'a> {
+        Executor {
+            stage,
+            account: None,
+            ..self
+        }
+    }
+
+    /// See [`Log::submit`].
+    pub fn submit(self, plan: &Plan, run: &Run) {
+        self.log.iter().for_each(|log| log.submit(plan, run));
+    }
+
+    /// Learns the uses of freed blocks that the default schedule shows at this plan's targets, the start-up included.
+    pub(crate) fn learn_baseline_uses(self, plan: &Plan) -> Result<(), RunError> {
+        self.learn_ordinary_uses(plan, self.log)
+    }
+
     /// Charges the cost of the tool's own work on a run.
     pub fn charge(self, cost: Cost) {
         self.account.iter().for_each(|account| account.charge(cost));
@@ -100,13 +126,13 @@ impl<'a> Executor<'a> {
     }
 
     /// Runs the program under a plan, and demands that the runtime was in control. Uses of freed blocks that a baseline run shows too
-    /// are left out of its records.
+    /// are set apart in its records.
     pub fn run(self, plan: &Plan) -> Result<Run, RunError> {
         let mut given = self.given(plan);
         if let Some(limit @ 1..) = self.account.map(|account| account.limit.swap(0, Relaxed)) {
             given.extension.third.max_cost = (limit.saturating_sub(RUN_OVERHEAD) / percent(plan) * 100).max(1);
         }
-        self.charged(plan, self.run_with(plan, given, Begin::Anywhere))
+        self.charged(plan, self.run_with(plan, given, Begin::Anywhere, self.log))
     }
 
     /// The same, or none if the program has ended before the runtime began.
@@ -119,12 +145,7 @@ impl<'a> Executor<'a> {
 
     /// [`Executor::run`] in a fresh process with kernel threads, so that a finding does not depend on how other runs are made.
     pub fn repeat(self, plan: &Plan) -> Result<Run, RunError> {
-        self.charged(plan, self.run_with(plan, self.given(plan), Begin::Fresh))
-    }
-
-    /// A run from scratch, from whose records nothing is left out.
-    pub(crate) fn run_unfiltered(self, plan: &Plan) -> Result<Run, RunError> {
-        self.charged(plan, self.run_whole(plan))
+        self.charged(plan, self.run_with(plan, self.given(plan), Begin::Fresh, self.log))
     }
 
     /// Runs the program without a plan. If random numbers or the time were chosen for it, a run under `fifo` stands for that.
@@ -139,24 +160,28 @@ impl<'a> Executor<'a> {
         Ok(run)
     }
 
-    /// Does independent jobs, up to `count` at once if their runs cannot disturb each other. See [`workers::map`]. The ends of their
-    /// runs are noted in the order of the jobs.
+    /// Does independent jobs, up to `count` at once if their runs cannot disturb each other. See [`workers::map`]. Each job gets an
+    /// executor, whose runs are added to the log in the order of the jobs.
     pub fn map<T: Send, R: Send>(
         self,
         count: usize,
         jobs: Vec<T>,
         stop: &(dyn Fn() -> bool + Sync),
-        work: impl Fn(T) -> R + Sync,
+        work: impl Fn(Executor<'_>, T) -> R + Sync,
     ) -> Vec<R> {
         let is_alone = matches!(self.isolation, Isolation::Shared(_))
             || !self.isolation.own_network() && self.program.listens()
             || self.shared_file().is_some();
         let stop = || self.stopped() || stop();
         let done = workers::map(if is_alone { 1 } else { count }, jobs, &stop, |job| {
-            Ends::defer(|| work(job))
+            let log = Log::default();
+            let result = work(self.log.map_or(self, |_| self.logging(&log)), job);
+            (result, log.take())
         });
-        let (results, ends): (Vec<R>, Vec<_>) = done.into_iter().unzip();
-        ends.into_iter().flatten().for_each(|end| self.ends.note(end));
+        let (results, entries): (Vec<R>, Vec<_>) = done.into_iter().unzip();
+        if let Some(log) = self.log {
+            entries.into_iter().for_each(|entries| log.append(entries));
+        }
         results
     }
 }

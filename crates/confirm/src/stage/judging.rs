@@ -1,7 +1,7 @@
 //! What a test's harness and the user's oracles say about a run that has ended.
 
 use super::Stage;
-use crate::outcome::ends::Visible;
+use crate::outcome::log::Visible;
 use crate::run::harness::{Judgement, PREMATURE_EXIT_FILE, Printed, Rejection};
 use crate::run::oracle::{self, Checked};
 use crate::run::output::{Growing, Output};

@@ -74,7 +74,7 @@ impl Stage {
         }
         let mut control = self.run_whole(plan)?;
         self.ordinary_ends.set_apart(&mut control.records);
-        self.freed_uses.leave_out(&mut control.records);
+        self.freed_uses.set_apart(&mut control.records);
         match Outcome::of(&control) {
             outcome if outcome.alike(expected) || outcome.inconclusive() && self.stopped() => Ok(()),
             _ => Err(RunError::SharedFileChanged {

@@ -4,10 +4,10 @@
 //! that run cannot be made or drifts, the race stays real and the failure is a finding of its own.
 
 use crate::outcome::Outcome;
-use crate::outcome::bad_end::BadEnd;
 use crate::run::{Run, RunError};
-use crate::verdict::candidate::{BadRun, Case, Shown, meetings};
+use crate::verdict::candidate::{Case, meetings};
 use crate::verdict::cause::{self, Asked};
+use crate::verdict::failure::happened;
 use crate::verdict::judge::Judge;
 use crate::verdict::orders;
 use deadheat_model::{Evidence, Harm};
@@ -42,12 +42,11 @@ impl Judge<'_> {
         meeting: u32,
         harm: Harm,
     ) -> Result<bool, RunError> {
-        let Some(hash) = self.stands(plan, run)? else {
+        let Some(mut shown) = happened(self.executor, plan, run)?.filter(|proof| !proof.varies) else {
             case.unrepeated += 1;
             return Ok(false);
         };
-        let mut shown = Shown::new(Evidence::Created, plan.clone(), run.clone(), hash);
-        (shown.meeting, shown.other) = (Some(meeting), Some(other.clone()));
+        (shown.evidence, shown.meeting, shown.other) = (Evidence::Created, Some(meeting), Some(other.clone()));
         (case.shown, case.harm) = (Some(shown), Some(harm));
         Ok(true)
     }
@@ -55,9 +54,6 @@ impl Judge<'_> {
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.
     pub(super) fn weigh(&self, case: &mut Case, plan: &Plan, run: &Run, harm: Harm) -> Result<(), RunError> {
         let ends: Vec<u32> = orders::ends(&case.targets, run).iter().map(|m| m.number).collect();
-        let met = !ends.is_empty();
-        let came_to = BadEnd::of(run);
-        let known = |b: &BadRun| b.end().same(&came_to) && b.met == met;
         for number in ends.into_iter().rev() {
             let Some(other) = self.other_order(&case.targets, plan, run, number)? else {
                 continue;
@@ -68,9 +64,6 @@ impl Judge<'_> {
             }
             return self.attribute(case, (plan, run), &other, number, harm).map(drop);
         }
-        if !case.bad.iter().any(known) {
-            self.note_bad(case, plan, run, met)?;
-        }
-        Ok(())
+        self.submit(plan, run)
     }
 }

@@ -1,12 +1,10 @@
 //! A candidate before the judge: what is asked, and what its runs have shown so far.
 
-use crate::outcome::Outcome;
-use crate::outcome::bad_end::BadEnd;
-use crate::outcome::ends::stalled::{TOLERATED_NS, has_long_stall};
-pub use crate::outcome::shown::Shown;
+use crate::outcome::stall::{TOLERATED_NS, has_long_stall};
 use crate::run::Run;
 use crate::run::records::Of;
 use crate::verdict::hang;
+use crate::verdict::proof::Proof;
 use deadheat_model::{Harm, SiteId, ThreadId};
 use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Scheduling, Side, Targets};
@@ -138,32 +136,6 @@ pub fn flipped(plan: &Plan, meeting: u32) -> Plan {
     plan
 }
 
-/// A run that ended badly, of which no pair is the cause: a finding of its own.
-#[derive(Clone, Debug)]
-pub struct BadRun {
-    /// How it ended.
-    pub outcome: Outcome,
-    /// As a harm.
-    pub harm: Harm,
-    /// The execution.
-    pub shown: Shown,
-    /// Whether the candidate's statements met in it.
-    pub met: bool,
-}
-
-impl BadRun {
-    /// How and where it ended.
-    pub fn end(&self) -> BadEnd {
-        BadEnd::of(&self.shown.run)
-    }
-
-    /// Whether this is told by one of the others. Deadlocks at different places are told apart by their finding's name.
-    pub fn is_among(&self, others: &[BadRun]) -> bool {
-        let end = self.end();
-        self.outcome != Outcome::Deadlock && others.iter().any(|other| other.end().same_cause(&end))
-    }
-}
-
 /// Why a candidate is not tried any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settled {
@@ -229,8 +201,6 @@ pub struct Case {
     pub together: u32,
     /// Tries of which nothing can be said: stopped by a limit.
     pub inconclusive: u32,
-    /// Tries that ended badly.
-    pub harms: u32,
     /// Hits whose repetition had another schedule.
     pub unrepeated: u32,
     /// Whether the first hang of a try was one; if not, further tries have a larger bound.
@@ -242,11 +212,9 @@ pub struct Case {
     /// Whether a try had more accesses of these statements than it could compare.
     pub is_cut: bool,
     /// The execution that shows the pair.
-    pub shown: Option<Shown>,
+    pub shown: Option<Proof>,
     /// The harm that is laid to the pair; `shown` is then an execution that ends in it.
     pub harm: Option<Harm>,
-    /// Bad runs that are not laid to the pair.
-    pub bad: Vec<BadRun>,
     /// Set when the candidate is settled.
     pub settled: Option<Settled>,
 }

@@ -5,11 +5,11 @@
 //! A run that ends badly in another way is a finding of its own. Tries depend only on the cycle and the seed.
 
 use crate::outcome::Outcome;
-use crate::outcome::bad_end::BadEnd;
 use crate::run::RunError;
-use crate::verdict::candidate::{BadRun, Rules, Settled, Shown, WALK};
+use crate::verdict::candidate::{Rules, Settled, WALK};
+use crate::verdict::failure::happened;
 use crate::verdict::judge::Judge;
-use crate::verdict::limits::BAD_RUNS;
+use crate::verdict::proof::Proof;
 use deadheat_wire::plan::{CyclePlace, Mode, Plan, Policy, Targets};
 use deadheat_wire::record::Deadlock;
 
@@ -34,9 +34,7 @@ pub struct CycleCase {
     /// Hits whose repetition had another schedule.
     pub unrepeated: u32,
     /// The execution that ends in it.
-    pub shown: Option<Shown>,
-    /// Bad runs that end otherwise.
-    pub bad: Vec<BadRun>,
+    pub shown: Option<Proof>,
     /// Set when the candidate is settled.
     pub settled: Option<Settled>,
 }
@@ -105,37 +103,12 @@ impl Judge<'_> {
         if hit && outcome == Outcome::Deadlock {
             case.hits += 1;
             if case.shown.is_none() {
-                case.shown = self.happened(&plan, &run)?;
+                case.shown = happened(self.executor, &plan, &run)?;
                 case.unrepeated += u32::from(case.shown.is_none());
             }
             return Ok(());
         }
-        let end = BadEnd::of(&run);
-        let known = outcome != Outcome::Deadlock && case.bad.iter().any(|b| b.end().same(&end));
-        if case.bad.len() < BAD_RUNS && !known {
-            case.bad.extend(self.failure(&plan, &run)?);
-        }
-        Ok(())
-    }
-
-    /// The deadlock in which the ordinary runs end, if they do: it is one whoever shows it.
-    pub fn ordinary_deadlock(&self) -> Result<Option<BadRun>, RunError> {
-        let run = &self.baseline.run;
-        let outcome = Outcome::of(run);
-        let is_stuck = outcome == Outcome::Deadlock || outcome == Outcome::Hang && run.records.has_stalled();
-        if !is_stuck || self.executor.freed_uses.blocks(&run.records) {
-            return Ok(None);
-        }
-        let Some(harm) = outcome.as_harm() else {
-            return Ok(None);
-        };
-        let shown = self.happened(&self.baseline.fifo_plan, run)?;
-        Ok(shown.map(|shown| BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        }))
+        self.submit(&plan, &run)
     }
 }
 

@@ -2,8 +2,10 @@
 
 use crate::outcome::Outcome;
 use crate::run::RunError;
-use crate::verdict::candidate::{Shown, meetings};
+use crate::verdict::candidate::meetings;
+use crate::verdict::failure::happened;
 use crate::verdict::judge::Judge;
+use crate::verdict::proof::Proof;
 use deadheat_model::Evidence;
 use deadheat_wire::plan::Targets;
 use std::collections::HashSet;
@@ -14,7 +16,7 @@ const MAX_MEETINGS: usize = 64;
 impl Judge<'_> {
     /// Makes the directed run with this number. If the pair meets and the run repeats, returns the execution and the
     /// meetings that it proves, one for each two stacks.
-    pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Shown, Vec<u32>)>, RunError> {
+    pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Proof, Vec<u32>)>, RunError> {
         let plan = self.rules.directed(pair, number);
         let Some(run) = self.executor.try_run(&plan)? else {
             return Ok(None);
@@ -25,10 +27,8 @@ impl Judge<'_> {
         if numbers.is_empty() || Outcome::of(&run).inconclusive() {
             return Ok(None);
         }
-        let created = |shown| Shown {
-            evidence: Evidence::Created,
-            ..shown
-        };
-        Ok(self.happened(&plan, &run)?.map(|shown| (created(shown), numbers)))
+        let mut proof = happened(self.executor, &plan, &run)?;
+        proof.iter_mut().for_each(|proof| proof.evidence = Evidence::Created);
+        Ok(proof.map(|proof| (proof, numbers)))
     }
 }

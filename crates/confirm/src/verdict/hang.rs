@@ -30,24 +30,25 @@ pub fn patient(mut plan: Plan) -> Plan {
     }
 }
 
-/// Whether a run that was stopped as a hang goes no further under the larger bound.
-pub fn lasts(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<bool, RunError> {
+/// Whether a run that was stopped as a hang goes no further under the larger bound. None if the longer run was stopped too.
+/// If that run fails in another way, the log has its sign.
+pub fn lasts(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<Option<bool>, RunError> {
     let key = run.records.schedule_hash().map(|hash| (hash, plan.hang_yields));
     if let (Some(key), Ok(known)) = (key, executor.hangs.lock())
         && let Some(lasts) = known.get(&key)
     {
         return Ok(*lasts);
     }
-    let longer = match executor.with(executor.program.clone()) {
-        Ok(longer) => longer,
-        Err(_) => return Ok(false),
+    let Ok(longer) = executor.with(executor.program.clone()) else {
+        return Ok(None);
     };
     longer.set_limit(executor.limit().max(run.elapsed * (PATIENCE as u32 * SLOWDOWN)));
-    let again = longer.executor().run(&patient(plan.clone()))?;
-    let lasts = again
-        .records
-        .worst_end()
-        .is_some_and(|ended| ended.how == EndKind::Hang);
+    let (executor_of_longer, plan) = (executor.on(&longer), patient(plan.clone()));
+    let again = executor_of_longer.run(&plan)?;
+    let lasts = again.records.worst_end().map(|ended| ended.how == EndKind::Hang);
+    if lasts == Some(false) {
+        executor.submit(&plan, &again);
+    }
     if let (Some(key), Ok(mut known)) = (key, executor.hangs.lock()) {
         known.insert(key, lasts);
     }

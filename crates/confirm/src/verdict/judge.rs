@@ -10,17 +10,14 @@
 
 use crate::baseline::Baseline;
 use crate::outcome::Outcome;
-use crate::outcome::bad_end::BadEnd;
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
-use crate::verdict::candidate::{BadRun, Case, Rules, Shown, flipped, meetings};
+use crate::verdict::candidate::{Case, Rules, flipped, meetings};
 use crate::verdict::hang;
-use crate::verdict::limits::BAD_RUNS;
 use crate::verdict::orders;
-use crate::verdict::replay;
-use deadheat_model::{Evidence, Harm, HarmKind, SiteKind};
+use crate::verdict::proof::repeat;
+use deadheat_model::{Evidence, SiteKind};
 use deadheat_wire::plan::{Mode, Plan, Targets};
-use deadheat_wire::record::EndKind;
 
 /// A hit that does not repeat is looked for again this often.
 const UNREPEATED: u32 = 3;
@@ -72,7 +69,7 @@ impl Judge<'_> {
             (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
             case.met += u32::from(met);
             case.note_directed(&plan, (&run, &self.baseline.run), true, true);
-            self.show(case, &plan, run)?;
+            self.show(case, &plan, &run)?;
         }
         Ok(())
     }
@@ -94,7 +91,7 @@ impl Judge<'_> {
             return Ok(());
         }
         if outcome == Outcome::Hang && case.hang_lasts.is_none() {
-            let lasts = hang::lasts(self.executor, &plan, &run)?;
+            let lasts = hang::lasts(self.executor, &plan, &run)? == Some(true);
             case.hang_lasts = Some(lasts);
             if !lasts {
                 case.inconclusive += 1;
@@ -108,7 +105,6 @@ impl Judge<'_> {
         let harm = self.baseline.harm(&outcome);
         case.note_directed(&plan, (&run, &self.baseline.run), hit, met || harm.is_some());
         if let Some(harm) = harm {
-            case.harms += 1;
             if case.harm.is_none() || !met {
                 self.weigh(case, &plan, &run, harm)?;
             }
@@ -119,7 +115,7 @@ impl Judge<'_> {
             .as_ref()
             .is_none_or(|s| s.evidence == Evidence::Unordered && met);
         if hit && better && case.harm.is_none() && case.unrepeated < UNREPEATED {
-            self.show(case, &plan, run.clone())?;
+            self.show(case, &plan, &run)?;
         }
         if met && case.harm.is_none() && case.tries <= self.rules.ordered() {
             self.both_orders(case, &plan, &run)?;
@@ -204,58 +200,21 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Repeats a run and keeps it if the schedule was the same.
-    pub(super) fn repeated(&self, plan: &Plan, run: &Run) -> Result<Option<u64>, RunError> {
-        let Some(hash) = run.records.schedule_hash() else {
-            return Ok(None);
-        };
-        let again = replay::by_policy(self.executor, plan, hash)?;
-        let same = again.same() && Outcome::of(again.run()).alike(&Outcome::of(run));
-        Ok(same.then_some(hash))
-    }
-
-    /// As [`repeated`](Self::repeated), for a run whose end counts: a hang must last.
-    pub(super) fn stands(&self, plan: &Plan, run: &Run) -> Result<Option<u64>, RunError> {
-        let Some(hash) = self.repeated(plan, run)? else {
-            return Ok(None);
-        };
-        let stands = Outcome::of(run) != Outcome::Hang || hang::lasts(self.executor, plan, run)?;
-        Ok(stands.then_some(hash))
-    }
-
-    /// Takes a hit as the execution that shows the pair, with the other order beside it.
-    ///
-    /// A client is outside of control, and may be faster or slower the next time: then the pair must have met in the
-    /// repetition too. That it met is certain in each of the two, whatever else differs. The same holds for a parent that goes on in
-    /// real time while its child works.
-    pub(crate) fn show(&self, case: &mut Case, plan: &Plan, run: Run) -> Result<(), RunError> {
-        let Some(hash) = run.records.schedule_hash() else {
-            case.unrepeated += 1;
-            return Ok(());
-        };
-        let again = replay::by_policy(self.executor, plan, hash)?;
-        let same = again.same() && Outcome::of(again.run()).alike(&Outcome::of(&run));
+    /// Takes a hit as the proof of the pair, with the other order beside it.
+    pub(crate) fn show(&self, case: &mut Case, plan: &Plan, run: &Run) -> Result<(), RunError> {
+        let meeting = meetings(&case.targets, run).next().map(|m| m.number);
+        let evidence = meeting.map_or(Evidence::Unordered, |_| Evidence::Created);
+        // A replay of a run that varies recognises the pair by its plan.
         let of_pair_alone = matches!(&plan.mode, Mode::Confirm(of) if (&of.first, &of.second) == (&case.targets.first, &case.targets.second));
-        let met_in = |run: &Run| meetings(&case.targets, run).next().is_some();
-        let has_others = self.executor.has_client() || !run.records.children.is_empty();
-        let varies = !same && has_others && of_pair_alone && met_in(&run) && met_in(again.run());
-        if !same && !varies {
+        let meets_again = |again: &Run| of_pair_alone && meeting.is_some() && meetings(&case.targets, again).next().is_some();
+        let Some(mut proof) = repeat(self.executor, plan, run)?.and_then(|repeated| repeated.proof(evidence, meets_again)) else {
             case.unrepeated += 1;
             return Ok(());
+        };
+        if let Some(number) = meeting {
+            (proof.meeting, proof.other) = (meeting, self.other_order(&case.targets, plan, run, number)?);
         }
-        let meeting = meetings(&case.targets, &run).next().map(|m| m.number);
-        let evidence = if meeting.is_some() {
-            Evidence::Created
-        } else {
-            Evidence::Unordered
-        };
-        let other = match meeting {
-            Some(number) => self.other_order(&case.targets, plan, &run, number)?,
-            None => None,
-        };
-        let mut shown = Shown::new(evidence, plan.clone(), run, hash);
-        (shown.varies, shown.meeting, shown.other) = (varies, meeting, other);
-        case.shown = Some(shown);
+        case.shown = Some(proof);
         Ok(())
     }
 
@@ -277,83 +236,5 @@ impl Judge<'_> {
         };
         let turned = matches!((of_pair(run), of_pair(&other)), (Some(a), Some(b)) if a.0 == b.0 && a.1 != b.1);
         Ok(turned.then_some(other))
-    }
-
-    /// Keeps a bad run that is laid to no pair, if it repeats.
-    pub(crate) fn note_bad(
-        &self,
-        case: &mut Case,
-        plan: &Plan,
-        run: &Run,
-        met: bool,
-    ) -> Result<(), RunError> {
-        if case.bad.len() < BAD_RUNS
-            && let Some(bad) = self.failure(plan, run)?
-        {
-            case.bad.push(BadRun { met, ..bad });
-        }
-        Ok(())
-    }
-
-    /// A bad run as an execution that shows itself, if it repeats.
-    pub fn happened(&self, plan: &Plan, run: &Run) -> Result<Option<Shown>, RunError> {
-        let hash = self.stands(plan, run)?;
-        let varies = hash.is_none() && self.child_fails_again(plan, run)?;
-        Ok(hash.or(run.records.schedule_hash().filter(|_| varies)).map(|hash| Shown {
-            varies,
-            ..Shown::new(Evidence::Happened, plan.clone(), run.clone(), hash)
-        }))
-    }
-
-    /// Whether a child process fails in the same way and with the same schedule in another run. Meanwhile, the threads of its parent
-    /// go on in real time, so the schedule of the whole run may differ.
-    fn child_fails_again(&self, plan: &Plan, run: &Run) -> Result<bool, RunError> {
-        let (outcome, children) = (Outcome::of(run), &run.records.children);
-        if children.is_empty() || outcome == Outcome::Hang || outcome.as_harm().is_none() {
-            return Ok(false);
-        }
-        let again = self.executor.repeat(plan)?;
-        let failed_child = |run: &Run| {
-            let failed = run.records.children.iter().filter(|child| matches!(child.how, EndKind::Deadlock | EndKind::Signal(_)));
-            failed.map(|child| child.schedule_hash).min()
-        };
-        let (first, second) = (failed_child(run), failed_child(&again));
-        Ok(first.is_some() && first == second && BadEnd::of(&again).same(&BadEnd::of(run)))
-    }
-
-    /// A bad end of phase 1, whose runs do not look after freed blocks, under the same schedule in a run that does: the
-    /// use of a freed block that led to it, if there is one. Only an end that one leads to is asked about.
-    pub fn as_freed_use(&self, plan: &Plan, harm: &Harm) -> Result<Option<BadRun>, RunError> {
-        if !matches!(
-            harm.kind,
-            HarmKind::Signal | HarmKind::Abort | HarmKind::Deadlock | HarmKind::Hang
-        ) {
-            return Ok(None);
-        }
-        self.freed_use_under(plan)
-    }
-
-    /// The use of a freed block in a run that has the schedule of this plan and keeps freed blocks.
-    pub fn freed_use_under(&self, plan: &Plan) -> Result<Option<BadRun>, RunError> {
-        let watched = Targets {
-            atomics: true,
-            ..Targets::default()
-        };
-        let plan = self.rules.plan.scheduled(Mode::Confirm(watched), plan.scheduling());
-        self.freed_use_in(&plan, &self.executor.run(&plan)?)
-    }
-
-    /// The use of a freed block in this run, if it repeats.
-    pub(super) fn freed_use_in(&self, plan: &Plan, run: &Run) -> Result<Option<BadRun>, RunError> {
-        let outcome = Outcome::of(run);
-        let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {
-            return Ok(None);
-        };
-        Ok(self.happened(plan, run)?.map(|shown| BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        }))
     }
 }

@@ -1,13 +1,13 @@
 //! The limits that all kinds of proof share.
 
+pub use crate::run::plans::RUNAWAY_FACTOR;
+
 /// The most things of one kind that a hunt examines one by one, such as different failures or suppressed races. Without it, a program whose
 /// exit status varies freely would never let the search end.
 pub const MAX_EXAMINED: usize = 32;
-/// The different failures that are kept for one candidate, or that one notice lists.
+/// The different deadlocks that the tries of lock cycles add to a report, and the failures that its notices list.
 pub const BAD_RUNS: usize = 4;
 /// The runs that look for a shorter schedule of a failure, or for fewer stale reads.
 pub const MINIMISING_RUNS: u32 = 64;
 /// A repetition of a run may take this many times as long to get as far.
 pub const SLOWDOWN: u32 = 3;
-/// A run that takes this many times the steps of the first wakes its sleepers early. After as many times the time, it is stopped.
-pub const RUNAWAY_FACTOR: u32 = 20;

@@ -4,10 +4,10 @@
 //! added, a thread may have unlocked one too early: each meeting then needs the other thread to take that lock in between.
 
 use crate::outcome::Outcome;
-use crate::outcome::shown::{LockRemedy, Shown};
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{meetings, unordered};
 use crate::verdict::judge::Judge;
+use crate::verdict::proof::{LockRemedy, Proof};
 use deadheat_model::{LockMode, ObjectKind, SiteId};
 use deadheat_wire::extension::AddedLock;
 use deadheat_wire::plan::{Plan, Targets};
@@ -20,7 +20,7 @@ const FAILURE_FACTOR: u32 = 4;
 
 impl Judge<'_> {
     /// The remedy of the race that `shown` proves. Each one that is considered gets this many runs.
-    pub fn lock_remedy(&self, pair: &Targets, shown: &Shown, runs: u32) -> Result<Option<LockRemedy>, RunError> {
+    pub fn lock_remedy(&self, pair: &Targets, shown: &Proof, runs: u32) -> Result<Option<LockRemedy>, RunError> {
         let met = meetings(pair, &shown.run)
             .next()
             .map(|m| (&m.arriving, &m.postponed, &m.memory, (m.process, m.step)));

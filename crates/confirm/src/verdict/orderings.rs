@@ -5,10 +5,10 @@
 //!
 //! Any change disturbs a recorded run. So finding nothing means something only if the same search finds it without a change.
 
-use crate::outcome::shown::Shown;
 use crate::run::{Run, RunError};
 use crate::verdict::judge::Judge;
 use crate::verdict::limits::MAX_EXAMINED;
+use crate::verdict::proof::Proof;
 use crate::verdict::weak::choices;
 use deadheat_model::MemoryOrder::{self, SequentiallyConsistent};
 use deadheat_model::weak::{AtomicAction, MemoryModel};
@@ -51,7 +51,7 @@ impl Judge<'_> {
     /// The fewest orderings under which no run `shows` the finding; empty if there are none.
     pub fn strengthening(
         &self,
-        (shown, shows): (&Shown, &dyn Fn(&Run) -> bool),
+        (shown, shows): (&Proof, &dyn Fn(&Run) -> bool),
         (model, runs): (MemoryModel, u32),
         statement: Statement<'_>,
     ) -> Result<Vec<Strengthened>, RunError> {

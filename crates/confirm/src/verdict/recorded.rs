@@ -8,12 +8,10 @@
 mod freed_accesses;
 
 use crate::outcome::Outcome;
-use crate::outcome::shown::Shown;
-use crate::run::records::Records;
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{Case, meetings};
 use crate::verdict::judge::Judge;
-use crate::verdict::replay;
+use crate::verdict::proof::repeat;
 use crate::verdict::together::joined;
 use deadheat_model::Evidence;
 use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
@@ -24,21 +22,15 @@ impl Judge<'_> {
         self.rules.plan.scheduled(Mode::Confirm(targets), schedule.clone())
     }
 
-    /// Runs a plan again, up to the last observation in the records of its first run.
-    pub fn repeat_with_end(&self, plan: &Plan, records: &Records) -> Result<(Plan, Run), RunError> {
-        let mut plan = plan.clone();
-        plan.extension.second.ends_after = records.observations;
+    /// The run itself if it ended or observed nothing, else its repetition up to the last observation.
+    pub(super) fn with_end(&self, mut plan: Plan, run: Run) -> Result<(Plan, Run), RunError> {
+        let has_ended = run.records.ended.is_some() && !Outcome::of(&run).inconclusive();
+        if has_ended || run.records.observations == 0 {
+            return Ok((plan, run));
+        }
+        plan.extension.second.ends_after = run.records.observations;
         let run = self.executor.run(&plan)?;
         Ok((plan, run))
-    }
-
-    /// The run itself if it ended or observed nothing, else its repetition up to the last observation.
-    fn with_end(&self, plan: Plan, run: Run) -> Result<(Plan, Run), RunError> {
-        let has_ended = run.records.ended.is_some() && !Outcome::of(&run).inconclusive();
-        match has_ended || run.records.observations == 0 {
-            true => Ok((plan, run)),
-            false => self.repeat_with_end(&plan, &run.records),
-        }
     }
 
     /// One directed run for a proof alone, in a program whose runs may not end.
@@ -54,7 +46,7 @@ impl Judge<'_> {
         if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
             (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
             case.met += u32::from(met);
-            self.show(case, &plan, run)?;
+            self.show(case, &plan, &run)?;
         }
         Ok(())
     }
@@ -116,26 +108,14 @@ impl Judge<'_> {
         }
         cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let (plan, run) = self.with_end(plan, run)?;
-        if Outcome::of(&run).inconclusive() {
-            return Ok(());
-        }
-        let Some(hash) = run.records.schedule_hash() else {
+        let Some(repeated) = repeat(self.executor, &plan, &run)? else {
             return Ok(());
         };
-        let again = replay::by_policy(self.executor, &plan, hash)?;
-        let varies = !again.same();
-        // A process that talks to another one may be faster or slower the next time. Then the repetition must show the pair too.
-        let stands = |case: &Case| !varies || !run.records.children.is_empty() && shows(case, again.run());
-        let is_alike = Outcome::of(again.run()).alike(&Outcome::of(&run));
-        for case in cases
-            .iter_mut()
-            .filter(|case| is_alike && shows(case, &run) && stands(case))
-        {
-            (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
-            case.shown = Some(Shown {
-                varies,
-                ..Shown::new(Evidence::Unordered, plan.clone(), run.clone(), hash)
-            });
+        for case in cases.iter_mut().filter(|case| shows(case, &run)) {
+            if let Some(proof) = repeated.proof(Evidence::Unordered, |again| shows(case, again)) {
+                (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
+                case.shown = Some(proof);
+            }
         }
         Ok(())
     }

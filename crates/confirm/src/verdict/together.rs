@@ -110,9 +110,8 @@ impl Judge<'_> {
             return Ok(());
         };
         let nobody_met = run.records.meetings.is_empty();
-        if let (Some(_), Some(first), true) = (self.baseline.harm(&outcome), cases.first_mut(), nobody_met) {
-            first.harms += 1;
-            self.note_bad(first, &plan, &run, false)?;
+        if nobody_met && self.baseline.harm(&outcome).is_some() {
+            self.submit(&plan, &run)?;
         }
         for case in cases.iter_mut() {
             self.credit(case, &plan, &run)?;
@@ -129,7 +128,7 @@ impl Judge<'_> {
         case.hits += 1;
         let better = |shown: Evidence| shown == Evidence::Unordered && met;
         if case.shown.as_ref().is_none_or(|s| better(s.evidence)) {
-            self.show(case, plan, run.clone())?;
+            self.show(case, plan, run)?;
         }
         Ok(())
     }

@@ -180,6 +180,9 @@ pub struct Replay {
     /// Stop in gdb with both threads at the race, or at the call that misuses something (the program then works on your files, not on copies of them)
     #[arg(long)]
     pub gdb: bool,
+    /// Use the run of this test. By default, it is the run that the report shows
+    #[arg(long, value_name = "NAME")]
+    pub test: Option<String>,
     /// Directory that keeps findings and schedules
     #[arg(long, value_name = "DIR")]
     pub store: Option<PathBuf>,

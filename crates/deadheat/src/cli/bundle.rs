@@ -36,6 +36,9 @@ or did not replay.";
 pub struct Bundle {
     /// A finding's id, such as F3
     id: String,
+    /// Use the run of this test. By default, it is the run that the report shows
+    #[arg(long, value_name = "NAME")]
+    test: Option<String>,
     /// The file to write, a gzip-compressed tar file; ID.tar.gz by default
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
@@ -65,7 +68,12 @@ pub fn stage_options(isolate: bool, timeout: Option<Duration>) -> StageOptions {
 
 /// `deadheat bundle`.
 pub fn bundle(arguments: Bundle) -> ExitCode {
-    let stored = replay::from_store(&arguments.id, arguments.store.as_deref(), arguments.program.as_deref());
+    let stored = replay::from_store(
+        &arguments.id,
+        arguments.test.as_deref(),
+        arguments.store.as_deref(),
+        arguments.program.as_deref(),
+    );
     let (input, execution, finding) = match stored {
         Ok((input, execution, Some(finding))) => (input, execution, finding),
         Ok(_) => return failed(&format!("the stored finding {} is damaged; hunt again", arguments.id)),

@@ -343,8 +343,6 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         scenario_budget: None,
         first_scenario: None,
         may_fail: false,
-        first_schedule: None,
-        max_directed_steps: 0,
         scenario: None,
         share: None,
         command_line: (runs.command_line.clone()).unwrap_or_else(|| super::config::command_line(runs)),

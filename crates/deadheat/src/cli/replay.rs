@@ -13,7 +13,7 @@ use deadheat_campaign::replay::{self, ReplayError};
 use deadheat_campaign::report::reading::printable;
 use deadheat_campaign::report::{Finding, HarmKind, exit, words};
 use deadheat_campaign::shard::merge::has_scan;
-use deadheat_campaign::store::{Execution, StoreError, debugging::Debugging};
+use deadheat_campaign::store::{Execution, StoreError, debugging::Debugging, executions::Wanted};
 use deadheat_campaign::suite::discovery::TEST_NAME;
 use deadheat_campaign::token::{Token, TokenError};
 use std::ffi::OsStr;
@@ -53,6 +53,9 @@ pub enum Error {
 
 /// `deadheat replay`.
 pub fn replay(arguments: Arguments) -> ExitCode {
+    if arguments.test.is_some() && (bundle::is_file_name(&arguments.id) || arguments.id.starts_with("dh1.")) {
+        return misused(&"a token or a bundle is one run; --test is for a finding's id");
+    }
     if bundle::is_file_name(&arguments.id) {
         return bundle::replay(&arguments);
     }
@@ -70,7 +73,7 @@ pub fn replay(arguments: Arguments) -> ExitCode {
         from_token(&arguments)
     } else {
         let program = arguments.program.first().map(|name| name.as_os_str());
-        from_store(&arguments.id, arguments.store.as_deref(), program)
+        from_store(&arguments.id, arguments.test.as_deref(), arguments.store.as_deref(), program)
     };
     match found.and_then(|(input, execution, finding)| run(&arguments, &input, &execution, finding.as_ref())) {
         Ok(status) => status,
@@ -97,16 +100,37 @@ pub fn not_recorded(store: &Store, id: &str) -> Error {
     }
 }
 
+/// Selects the run in which the test with this name shows a finding.
+fn run_of_test(store: &Store, id: &str, name: &str) -> Result<Wanted, Error> {
+    let mut others = Vec::new();
+    for test in store.tests()?.into_iter().filter(|test| test.input.is_some()) {
+        let (program, input) = (Some(test.program), test.input);
+        let execution = store.execution(id, Wanted { program, input })?;
+        match execution.filter(|execution| execution.program == test.program) {
+            Some(_) if test.result.name == name => return Ok(Wanted { program, input }),
+            Some(_) => others.push(printable(&test.result.name).to_string()),
+            None => {}
+        }
+    }
+    Err(match store.execution(id, None)? {
+        None => not_recorded(store, id),
+        Some(_) if others.is_empty() => Error::Other(format!("no test has shown {id}; leave out --test")),
+        Some(_) => Error::Other(format!("the store has no run of that test for {id}; it has one of {}", others.join(", "))),
+    })
+}
+
 /// A stored finding whose program is unchanged, at its recorded path or at `program`.
 pub fn from_store(
     id: &str,
+    test: Option<&str>,
     store: Option<&Path>,
     program: Option<&OsStr>,
 ) -> Result<(Input, Execution, Option<Finding>), Error> {
     let named = program.and_then(|p| super::python::find(p, vec![]).ok());
     let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
     let store = Store::read(&store_directory(store, named.as_ref()))?;
-    let execution = store.execution(id, build)?.ok_or_else(|| not_recorded(&store, id))?;
+    let wanted = test.map_or(Ok(build.into()), |test| run_of_test(&store, id, test))?;
+    let execution = store.execution(id, wanted)?.ok_or_else(|| not_recorded(&store, id))?;
     let input = store.input(execution.program, execution.input)?;
     let input = input.ok_or_else(|| Error::NoInput(id.into()))?;
     let input = match (replay::unchanged(&input), &named) {
@@ -120,7 +144,7 @@ pub fn from_store(
     if let Some(name) = program {
         same_program(id, name, &input)?;
     }
-    let finding = store.shown(id, build)?;
+    let finding = store.shown(id, wanted)?;
     Ok((input, execution, finding))
 }
 
@@ -214,8 +238,8 @@ fn run(
         Outcome::Exit(0) if shown.is_excused() => anstream::eprintln!("deadheat: {name}: the test does not fail"),
         outcome => anstream::eprintln!("deadheat: {name}: {}", ending(&outcome)),
     }
-    for seen in stage.freed_uses.told() {
-        let told = deadheat_campaign::confirm::freed_use::told(&seen.freed_use);
+    for freed_use in &shown.records.baseline_uses {
+        let told = deadheat_campaign::confirm::freed_use::told(freed_use);
         anstream::eprintln!("deadheat: {name}: as in ordinary runs, {told}");
     }
     let harm = finding.and_then(|f| f.harm.as_ref());

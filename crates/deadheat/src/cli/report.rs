@@ -165,6 +165,7 @@ fn of_all(store: &Store, inputs: &[Input]) -> Result<Report, StoreError> {
             finding
         }));
     }
+    store.put_reported_first(&mut findings)?;
     all.findings = merge::united(findings);
     all.sort();
     Ok(all)

@@ -71,8 +71,6 @@ pub fn select(select: Select) -> ExitCode {
         scenario_budget: None,
         first_scenario: None,
         may_fail: false,
-        first_schedule: None,
-        max_directed_steps: 0,
         share: None,
         command_line: Default::default(),
         test: None,

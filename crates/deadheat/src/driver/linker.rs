@@ -202,8 +202,10 @@ fn note(output: &Path, unseen: &[Unseen], locate: Locate<'_>) -> std::io::Result
     }
     let is_linked = |object: &Unseen| linked.iter().any(|files| files.contains(&object.file));
     let is_listed = |object: &&Unseen| located.is_none() || !object.is_modelled && is_linked(object);
-    let listed: Vec<&Unseen> = unseen.iter().filter(is_listed).collect();
-    let named: Vec<String> = unseen_code::names(&listed).into_iter().map(recorded).collect();
+    let (assembled, compiled): (Vec<_>, Vec<_>) = unseen.iter().filter(is_listed).partition(|object| object.is_assembly);
+    let names = |objects: &[&Unseen]| unseen_code::names(objects).into_iter().map(&recorded);
+    let in_assembly = |name: String| format!("{}{name}", deadheat_campaign::report::notice::ASSEMBLY_IN);
+    let named: Vec<String> = names(&compiled).chain(names(&assembled).map(in_assembly)).collect();
     let block = linked_files::filled(&named);
     for range in linked_files::unfilled(&section) {
         file.seek(SeekFrom::Start(start + range.start as u64))?;

@@ -62,6 +62,8 @@ pub struct Unseen {
     pub sections: Option<Sections>,
     /// It is part of a test framework, whose races are of no interest.
     pub is_modelled: bool,
+    /// That code was written in assembly, so no build can instrument it.
+    pub is_assembly: bool,
 }
 
 type Sections = Vec<(InputSection, Vec<Range<usize>>)>;
@@ -73,6 +75,7 @@ impl Unseen {
             member: None,
             sections: None,
             is_modelled: false,
+            is_assembly: false,
         }
     }
 
@@ -167,7 +170,10 @@ fn in_object<'data>(
         let (file, name, size) = (unseen.name(), name.into(), section.size());
         sections.extend((!ranges.is_empty()).then_some((InputSection { file, name, size }, ranges)));
     }
+    // An object that `ld -r` has joined names several sources, and only compilers write a comment.
+    let sources = object.symbols().filter(|s| s.kind() == SymbolKind::File).count();
     Some((!sections.is_empty()).then_some(Unseen {
+        is_assembly: seen.is_some() && sources == 1 || sources == 0 && object.section_by_name(".comment").is_none(),
         sections: Some(sections),
         is_modelled: framework.is_some(),
         ..unseen

@@ -27,7 +27,7 @@ fn a_failure_that_is_no_finding_is_listed_with_a_token_that_replays() {
     let (status, hunt) = report(&place, &["hunt", "--no-isolation", "--", "./t"]);
     assert_eq!(
         (status, reasons(&hunt["stats"])),
-        (0, vec!["unproven-failures"]),
+        (3, vec!["unproven-failures"]),
         "{hunt:#}"
     );
     let notices = hunt["notices"].to_string();

@@ -81,11 +81,13 @@ fn a_stopped_run_shows_where_its_threads_were() {
         let options = ["-j1", "--effort=normal", "--timeout", timeout, "--budget", budget];
         let (status, report) = hunt(&place, &[&options[..], &["--store", timeout]].concat(), "./stopped");
         let notices = report["notices"].to_string();
-        assert!(status == 0 && has_reason(&report, "stopped-runs"), "{report}");
-        assert!(
-            notices.contains("main thread waited for") && notices.contains("stopped.c:9"),
-            "{notices}"
-        );
+        // Only a run that has had its whole time limit is known not to end.
+        let (wanted, reason, notice) = match timeout {
+            "30m" => (3, "unproven-failures", "a run did not end"),
+            _ => (0, "stopped-runs", "main thread waited for"),
+        };
+        assert!(status == wanted && has_reason(&report, reason), "{report}");
+        assert!(notices.contains(notice) && notices.contains("stopped.c:9"), "{notices}");
     }
 }
 

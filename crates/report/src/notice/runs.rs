@@ -1,5 +1,6 @@
 //! Notices about single runs that showed something, and did not become findings.
 
+use crate::finding::{Frame, Waiting};
 use crate::words::failure;
 use deadheat_model::Harm;
 use std::fmt;
@@ -18,12 +19,30 @@ pub struct OddRun {
 /// What a run showed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Oddity {
-    /// A failure that did not repeat, or could not be attributed to the schedule.
-    UnprovenFailure(Harm),
+    /// A failure that did not repeat, or could not be attributed to the schedule, with its stack.
+    UnprovenFailure(Harm, Vec<Frame>),
+    /// It did not end, although the baseline runs do. Its threads were last seen here.
+    Endless(Vec<Waiting>),
     /// A failure beside those of the findings.
     FurtherFailure(Harm),
     /// It passed, and differs from the baseline run in this way.
     Output(String),
+}
+
+/// The most frames that a notice names.
+const MAX_FRAMES: usize = 4;
+
+/// The innermost frames of the user's code, as a part of a sentence.
+fn callers(stack: &[Frame]) -> String {
+    let own = stack.iter().filter(|frame| frame.line > 0 && !frame.of_system());
+    let frames = Vec::from_iter(
+        own.take(MAX_FRAMES)
+            .map(|frame| format!("{} at {}", frame.bare_function(), frame.place())),
+    );
+    match frames.is_empty() {
+        true => String::new(),
+        false => format!(" in {}", frames.join(", called by ")),
+    }
 }
 
 impl fmt::Display for OddRun {
@@ -35,11 +54,22 @@ impl fmt::Display for OddRun {
 impl fmt::Display for Oddity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Oddity::UnprovenFailure(harm) => write!(
+            Oddity::UnprovenFailure(harm, stack) => write!(
                 f,
-                "a run failed ({}), but it was not proven that its schedule is the cause",
-                failure(harm)
+                "a run failed ({}){}, but it was not proven that its schedule is the cause",
+                failure(harm),
+                callers(stack)
             ),
+            Oddity::Endless(threads) => {
+                let describe =
+                    |waiting: &Waiting| format!("; {} was{}", waiting.thread.label(), callers(&waiting.stack));
+                let threads = threads.iter().filter(|waiting| !callers(&waiting.stack).is_empty());
+                let threads = String::from_iter(threads.map(describe));
+                write!(
+                    f,
+                    "a run did not end, although the default schedule does, and no hang was proven{threads}"
+                )
+            }
             Oddity::FurtherFailure(harm) => write!(
                 f,
                 "a run failed in another way ({}), which a finding may cause too",

@@ -34,6 +34,9 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
             words::stall(&main).unwrap_or_default(),
             failure(&main)
         )?;
+        for reason in &main.reasons {
+            writeln!(out, "    {}", reading::printable(reason))?;
+        }
         let tests: BTreeSet<&str> = group
             .entries
             .iter()

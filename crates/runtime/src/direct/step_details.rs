@@ -18,6 +18,8 @@ struct Details {
     recorded: Vec<(u32, StepDetail)>,
     /// Each thread's scalar access that has not been followed by another event, with the index of its step.
     open: BTreeMap<ThreadId, (u32, Access)>,
+    /// The index of each thread's latest step.
+    latest: BTreeMap<ThreadId, u32>,
     /// The recorded blocks of tasks, by start and allocating stack.
     blocks: BTreeSet<(u64, Vec<u64>)>,
 }
@@ -25,6 +27,7 @@ struct Details {
 const EMPTY: Details = Details {
     recorded: Vec::new(),
     open: BTreeMap::new(),
+    latest: BTreeMap::new(),
     blocks: BTreeSet::new(),
 };
 
@@ -63,6 +66,19 @@ pub fn begin(t: &Thread, index: u32, access: Option<Access>, stack: &[u64]) {
         .recorded
         .extend(before.map(|value| (index, StepDetail::Before(value))));
     details.open.extend(access.map(|access| (t.id, (index, access))));
+    details.latest.insert(t.id, index);
+}
+
+/// A signal has ended the running thread's wait, and its call fails. Returns the error number.
+pub fn interrupted() -> i32 {
+    if let Some(t) = running::me() {
+        let details = &mut *DETAILS.borrow_mut();
+        let index = details.latest.get(&t.id);
+        details
+            .recorded
+            .extend(index.map(|index| (*index, StepDetail::Interrupted)));
+    }
+    libc::EINTR
 }
 
 /// Another thread is about to run. Each thread has either made its last access, or was preempted before it and may find another value.

@@ -5,6 +5,7 @@
 use crate::base::not_modelled::not_modelled;
 use crate::base::real::real;
 use crate::base::sys::fail;
+use crate::direct::step_details::interrupted;
 use crate::direct::unordered;
 use crate::intercept::{interpose, notification};
 use crate::os::{clock, unmodelled};
@@ -59,7 +60,7 @@ fn wait_until(t: &Thread, deadline: u64, done: impl Fn() -> bool) -> c_int {
         let outcome = wait(t, Wait::Retry, Operation::External, deadline);
         cancel::test(t);
         if !done() && outcome == Outcome::Interrupted {
-            return fail(libc::EINTR);
+            return fail(interrupted());
         }
         if !done() && clock::now() >= deadline {
             return fail(libc::EAGAIN);

@@ -3,6 +3,7 @@
 use super::interpose;
 use crate::base::sys::{c_result, fail, getpid, sys};
 use crate::detect::observe;
+use crate::direct::step_details::interrupted;
 use crate::os::inside::{self, Kind};
 use crate::os::{clock, family, rest};
 use crate::sched::cancel;
@@ -92,7 +93,7 @@ fn waits(t: &Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> Optio
             return c_result(result) as c_int;
         }
         if outcome == Outcome::Interrupted && !crate::os::signals::restarts(t) {
-            return fail(libc::EINTR);
+            return fail(interrupted());
         }
     }
 }

@@ -25,6 +25,7 @@ fn read(t: &Thread, id: c_int) -> u64 {
         token::give_way(t);
     }
     token::clock_read(t);
+    crate::sched::runaway::note_clock_read();
     match id {
         libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => clock::worked(),
         _ => clock::base(id).unwrap_or(0).saturating_add(clock::now()),

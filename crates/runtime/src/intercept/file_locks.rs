@@ -7,6 +7,7 @@ use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{OTHERS, file, tells_by, told_by};
 use crate::detect::observe;
+use crate::direct::step_details::interrupted;
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
 use crate::thread::wait::{Outcome, Wait};
@@ -26,7 +27,7 @@ fn until(t: &Thread, busy: &[c_int], deadline: u64, attempt: impl Fn() -> isize)
         }
         match wait(t, Wait::Retry, Operation::External, deadline) {
             Outcome::TimedOut => return c_result(attempt()),
-            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(libc::EINTR) as isize,
+            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(interrupted()) as isize,
             _ => {}
         }
     }

@@ -7,6 +7,7 @@ use crate::base::held::Held;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{self, tells};
 use crate::detect::observe;
+use crate::direct::step_details::interrupted;
 use crate::os::descriptors;
 use crate::os::file_changes::{self, Change};
 use crate::os::usage;
@@ -106,7 +107,7 @@ unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_in
                     && !crate::os::signals::restarts(t)
                 {
                     sys!(libc::SYS_close, opened);
-                    return fail(libc::EINTR);
+                    return fail(interrupted());
                 }
                 continue;
             }
@@ -126,7 +127,7 @@ unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_in
             if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted
                 && !crate::os::signals::restarts(t)
             {
-                return fail(libc::EINTR);
+                return fail(interrupted());
             }
         }
     }

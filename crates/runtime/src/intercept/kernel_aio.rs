@@ -5,6 +5,7 @@
 use crate::base::held::Held;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{OTHERS, tells_by, told_by};
+use crate::direct::step_details::interrupted;
 use crate::os::clock;
 use crate::sched::state::{progress, wake};
 use crate::sched::token::{point, wait};
@@ -86,7 +87,7 @@ pub unsafe fn get_events(t: &Thread, [context, min, max, events, timeout, _]: [u
         }
         if outcome == Some(Outcome::Interrupted) {
             if count == 0 {
-                return fail(libc::EINTR) as isize;
+                return fail(interrupted()) as isize;
             }
             break;
         }

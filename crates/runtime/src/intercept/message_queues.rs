@@ -3,6 +3,7 @@
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{QUEUES, tells_by, told_by};
+use crate::direct::step_details::interrupted;
 use crate::os::clock;
 use crate::os::descriptors::ready;
 use crate::sched::cancel;
@@ -46,7 +47,7 @@ fn until(
         });
         match wait(t, Wait::Descriptors, Operation::External, deadline) {
             Outcome::TimedOut => return fail(libc::ETIMEDOUT) as isize,
-            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(libc::EINTR) as isize,
+            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(interrupted()) as isize,
             _ => {}
         }
         cancel::test(t);

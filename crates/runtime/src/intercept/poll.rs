@@ -5,6 +5,7 @@ use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{epoll_data, tells_by, told, told_by};
 use crate::detect::observe;
+use crate::direct::step_details::interrupted;
 use crate::os::{clock, endpoints};
 use crate::os::descriptors::settle;
 use crate::sched::{cancel, search};
@@ -67,7 +68,7 @@ fn until(t: &Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill: im
         let outcome = wait(t, for_what, Operation::External, deadline);
         cancel::test(t);
         match outcome {
-            Outcome::Interrupted => return fail(libc::EINTR),
+            Outcome::Interrupted => return fail(interrupted()),
             Outcome::TimedOut => {
                 settle();
                 let result = attempt();

@@ -6,6 +6,7 @@
 
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
+use crate::direct::step_details::interrupted;
 use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
 use crate::detect::kernel_edges::{contents, tells, told};
@@ -51,7 +52,7 @@ pub fn reads(t: &Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
     before_transfer(fd);
     match until_ready(t, fd, libc::POLLIN) {
         Gate::Open => {}
-        Gate::Interrupted => return fail(libc::EINTR) as isize,
+        Gate::Interrupted => return fail(interrupted()) as isize,
         Gate::TimedOut => return fail(libc::EAGAIN) as isize,
     }
     let result = call();
@@ -81,7 +82,7 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
     loop {
         let error = match until_ready(t, fd, libc::POLLOUT) {
             Gate::Open => 0,
-            Gate::Interrupted => libc::EINTR,
+            Gate::Interrupted => interrupted(),
             Gate::TimedOut => libc::EAGAIN,
         };
         crate::os::peer::stirred();
@@ -115,7 +116,7 @@ fn moves(t: &Thread, from: c_int, to: c_int, call: impl FnOnce() -> isize) -> is
         point(Operation::External);
         match until_ready(t, to, libc::POLLOUT) {
             Gate::Open => {}
-            Gate::Interrupted => return fail(libc::EINTR) as isize,
+            Gate::Interrupted => return fail(interrupted()) as isize,
             Gate::TimedOut => return fail(libc::EAGAIN) as isize,
         }
     }

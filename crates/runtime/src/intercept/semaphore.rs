@@ -4,6 +4,7 @@ use super::interpose;
 use crate::base::objects;
 use crate::base::sys::fail;
 use crate::detect::{lock_order, observe};
+use crate::direct::step_details::interrupted;
 use crate::os::clock;
 use crate::sched::cancel;
 use crate::sched::state::progress;
@@ -78,7 +79,7 @@ unsafe fn wait_for(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
             Outcome::Interrupted => {
                 cancel::test(t);
                 if !crate::os::signals::restarts(t) {
-                    return fail(libc::EINTR);
+                    return fail(interrupted());
                 }
             }
         }

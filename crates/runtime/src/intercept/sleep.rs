@@ -37,6 +37,7 @@ fn until(t: &Thread, deadline: u64) -> Option<u64> {
         return None;
     }
     cancel::test(t);
+    crate::direct::step_details::interrupted();
     Some(deadline.saturating_sub(clock::now()))
 }
 

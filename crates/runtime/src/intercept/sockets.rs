@@ -3,6 +3,7 @@
 use super::interpose;
 use super::read_write::{before_transfer, reads, stream, writes};
 use crate::base::sys::{c_result, fail, sys};
+use crate::direct::step_details::interrupted;
 use crate::concolic::connections::{self, accepted, received, received_at};
 use crate::detect::kernel_edges::{sends_to, shuts_down, tells, told};
 use crate::detect::observe;
@@ -116,7 +117,7 @@ unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) ->
             return c_result(result) as c_int;
         }
         if until_ready(t, fd, libc::POLLOUT) != Gate::Open {
-            return fail(libc::EINTR);
+            return fail(interrupted());
         }
         let (mut error, mut size): (c_int, u32) = (0, 4);
         sys!(

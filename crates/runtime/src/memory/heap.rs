@@ -285,10 +285,12 @@ pub fn containing(address: u64) -> Option<Memory> {
             .get(start)
             .is_some_and(|b| address >= *start && address - *start < b.size)
     };
-    let near = (0..=LARGE / 16)
-        .map(|n| (address & !15).wrapping_sub(n * 16))
-        .find(holds);
-    let start = near.or_else(|| heap.large.range(..=address).rev().copied().find(holds))?;
+    let near = (0..=LARGE / 16).map(|n| (address & !15).wrapping_sub(n * 16));
+    let mut around = near.chain(heap.large.range(..=address).rev().copied()).filter(holds);
+    // A freed block is out of date if its memory is part of a later one.
+    let is_live = |start: &u64| heap.blocks[start].freed.is_none();
+    let nearest = around.next()?;
+    let start = if is_live(&nearest) { nearest } else { around.find(is_live).unwrap_or(nearest) };
     let block = heap.blocks.get(&start)?;
     Some(Memory::Heap {
         start,

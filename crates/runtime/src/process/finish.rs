@@ -26,7 +26,8 @@ pub fn record(how: EndKind, place: Option<Place>) {
         crate::detect::successions::ends(t);
     }
     let how = match (how, s.ring()) {
-        (EndKind::Exit(_), Some(first)) => {
+        // A test that joins with a time limit fails a check because of the deadlock.
+        (EndKind::Exit(_) | EndKind::Signal(libc::SIGABRT), Some(first)) => {
             crate::detect::stuck_threads::record_cycle(first);
             EndKind::Deadlock
         }

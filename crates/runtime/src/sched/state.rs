@@ -69,6 +69,8 @@ pub struct Scheduler {
     pub(super) last_step: Cell<u64>,
     /// The back edges that threads have used.
     pub(super) iterations: Cell<u64>,
+    /// The scheduling points at plain accesses and back edges.
+    pub(super) plain_steps: Cell<u64>,
     /// The step of the next snapshot.
     pub(super) next_snapshot: Cell<u64>,
     /// The cost at which the run ends; 0 if there is none.
@@ -133,6 +135,7 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     back_edges: Cell::new(i64::MAX),
     ending: Cell::new(Ending::Unknown),
     last_step: Cell::new(u64::MAX),
+    plain_steps: Cell::new(0),
     next_snapshot: Cell::new(FIRST_SNAPSHOT),
     iterations: Cell::new(0),
     max_cost: Cell::new(0),

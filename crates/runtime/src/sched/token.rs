@@ -405,6 +405,8 @@ impl Scheduler {
         self.alone.update(|old| old & matches!(next, Operation::Access(_)));
         if !matches!(next, Operation::Access(_) | Operation::Continue) {
             self.trail.mix(t.id, Event::Comes, Trail::detail(next));
+        } else {
+            self.plain_steps.update(|old| old + 1);
         }
         events::arrives(t, self.step.get(), next);
         if let Some(mut search) = self.search() {

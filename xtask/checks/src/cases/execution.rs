@@ -237,7 +237,8 @@ fn hunt(
         super::in_place::add(&job.case.name, &printed);
     }
     let failed = |why: String| format!("{why}\n{}", tail(&printed));
-    if !matches!(status.code(), Some(0 | 1)) {
+    let may_lack_proof = job.case.incomplete.iter().any(|reason| reason == "unproven-failures");
+    if !matches!(status.code(), Some(0 | 1)) && !(may_lack_proof && status.code() == Some(3)) {
         return Err(failed(format!("{stage} ended with {status}")));
     }
     let json = fs::read_to_string(&report).map_err(|error| failed(format!("no report: {error}")))?;

@@ -4,12 +4,14 @@ use super::Explorer;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::findings::identity;
-use crate::predict::phase_one::Ending;
 use crate::program::explored_input::told;
 use crate::store::token::Token;
 use crate::store::{Execution, Store};
-use deadheat_confirm::candidate::{BadRun, Rules};
-use deadheat_confirm::{Outcome, Program, Stage};
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::log::Example;
+use deadheat_confirm::proof::repeat;
+use deadheat_confirm::{Outcome, Program, ProvenFailure, Stage};
+use deadheat_model::Evidence;
 use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::Plan;
 use std::time::{Duration, Instant};
@@ -23,11 +25,11 @@ impl Explorer<'_> {
     /// Makes findings of the new bad ends that repeat. The end of the budget, or an interrupt, leaves a short time for them.
     pub(super) fn judge_bad_ends(&mut self, store: &Store, given: &Program) {
         let mut stopped = None;
-        while let Some((number, ending, phase)) = self.bad.get(self.queue.examined) {
+        while let Some((number, ending, sites)) = self.bad.get(self.queue.examined) {
             if self.plain.stopped() && stopped.get_or_insert_with(Instant::now).elapsed() > GRACE {
                 break;
             }
-            let (number, ending, sites) = (*number, ending.clone(), phase.sites.clone());
+            let (number, ending, sites) = (*number, ending.clone(), sites.clone());
             self.queue.examined += 1;
             let program = &self.inputs[number].program.clone();
             let (Ok(mut stage), Ok(input)) = (self.plain.with(program.clone()), self.options.input(program)) else {
@@ -35,7 +37,7 @@ impl Explorer<'_> {
                 continue;
             };
             // A hang takes long to repeat, so the budget and an interrupt do stop it.
-            if ending.outcome != Outcome::Hang {
+            if Outcome::of(&ending.run) != Outcome::Hang {
                 stage.set_undisturbed();
             }
             let Some(ending) = self.patient(&stage, ending) else {
@@ -47,26 +49,14 @@ impl Explorer<'_> {
                 continue;
             };
             stage.set_undisturbed();
-            let Ok(again) = stage.executor().repeat(&ending.plan) else {
-                self.queue.unrepeated += 1;
-                continue;
-            };
             self.runs += 1;
-            let (Some(hash), Some(harm)) = (ending.run.records.schedule_hash(), ending.outcome.as_harm()) else {
-                continue;
-            };
-            if again.records.schedule_hash() != Some(hash) || !Outcome::of(&again).alike(&ending.outcome) {
+            let repeated = repeat(stage.executor(), &ending.plan, &ending.run).ok().flatten();
+            let proof = repeated.and_then(|repeated| repeated.proof(Evidence::Happened, |_| false));
+            let Some(bad) = proof.and_then(ProvenFailure::of) else {
                 self.queue.unrepeated += 1;
                 continue;
-            }
-            let evidence = deadheat_model::Evidence::Happened;
-            let shown = deadheat_confirm::candidate::Shown::new(evidence, ending.plan.clone(), ending.run.clone(), hash);
-            let bad = BadRun {
-                outcome: ending.outcome.clone(),
-                harm,
-                shown,
-                met: false,
             };
+            let hash = bad.proof.hash();
             let mut finding = bad_end::crash(&mut Names::new(&sites), &bad);
             identity::locate(&mut finding, &identity::command(&input), &mut Default::default());
             finding.input = (number > 0).then(|| told(input.id(), given, program));
@@ -93,8 +83,8 @@ impl Explorer<'_> {
     }
 
     /// A hang once more, with a bound that a long computation does not reach; other ends as they are.
-    fn patient(&mut self, stage: &Stage, ending: Ending) -> Option<Ending> {
-        if ending.outcome != Outcome::Hang {
+    fn patient(&mut self, stage: &Stage, ending: Example) -> Option<Example> {
+        if Outcome::of(&ending.run) != Outcome::Hang {
             return Some(ending);
         }
         let plan = Plan {
@@ -103,12 +93,6 @@ impl Explorer<'_> {
         };
         let run = stage.executor().run(&plan).ok()?;
         self.runs += 1;
-        let outcome = Outcome::of(&run);
-        (outcome == Outcome::Hang).then_some(Ending {
-            portable: plan.clone(),
-            plan,
-            run,
-            outcome,
-        })
+        (Outcome::of(&run) == Outcome::Hang).then_some(Example { plan, run })
     }
 }

@@ -164,6 +164,9 @@ impl Source for Explorer<'_> {
             (!self.queue.is_exhausted && self.may_mutate()).then_some(Remaining::Mutations),
             (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),
             (self.files.names_shared && self.search.tally.losses.files > 0).then_some(Remaining::FilesNotVaried),
+            (self.queue.unrepeated > 0).then_some(Remaining::UnprovenFailures {
+                count: self.queue.unrepeated as u32,
+            }),
             (missed > 0).then_some(Remaining::InputsNotHunted { count: missed }),
         ];
         Ok(Summary {

@@ -12,6 +12,8 @@ use crate::options::Options;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::explored_input::{changed, complete_connections};
 use crate::program::site_index::SiteIndex;
+use deadheat_confirm::log::Example;
+use deadheat_confirm::sign::{Sign, signs};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
 use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage, StopReason, TraceBytes};
@@ -131,7 +133,7 @@ impl Runner<'_> {
 
     /// Phase 1 under `fifo` on the program itself; with the number of runs that it took. `interleaves` adds other
     /// schedules.
-    fn look(&self, program: &Program, interleaves: bool) -> (u64, Result<PhaseOne, RunError>) {
+    fn look(&self, program: &Program, interleaves: bool) -> (u64, Result<(PhaseOne, Vec<Example>), RunError>) {
         let stage = match self.plain.with(program.clone()) {
             Ok(stage) => stage,
             Err(error) => return (0, Err(RunError::Refused(error.to_string()))),
@@ -139,7 +141,7 @@ impl Runner<'_> {
         let mut phase = PhaseOne::of(self.sites.clone());
         let yields = Rules::new(self.options.seed).plan.hang_yields / SUSPECTED_HANG;
         let looked = phase.look(stage.executor(), yields, interleaves.then_some(self.options.seed));
-        (stage.runs(), looked.map(|()| phase))
+        (stage.runs(), looked.map(|runs| (phase, runs)))
     }
 }
 
@@ -280,7 +282,7 @@ impl Explorer<'_> {
             match looked {
                 Ok(phase) => {
                     if self.sites.is_empty() {
-                        self.sites = phase.sites.clone();
+                        self.sites = phase.0.sites.clone();
                     }
                     new |= self.judge(*number, phase);
                 }
@@ -392,9 +394,9 @@ impl Explorer<'_> {
     }
 
     /// Takes in what detection showed; whether that was new.
-    fn judge(&mut self, number: usize, mut phase: PhaseOne) -> bool {
+    fn judge(&mut self, number: usize, (mut phase, runs): (PhaseOne, Vec<Example>)) -> bool {
         let (mut new, mut any) = (false, false);
-        if let Some(ordinary) = &phase.ordinary {
+        if let Some(ordinary) = runs.first() {
             self.share_network(number, &ordinary.run.records);
         }
         for candidate in std::mem::take(&mut phase.candidates).in_order() {
@@ -414,10 +416,12 @@ impl Explorer<'_> {
             any = true;
             new |= self.suspected.insert(cycle.fingerprint);
         }
-        let usual = phase.ordinary.as_ref().map(|ending| &ending.outcome);
-        for ending in phase.endings.iter().filter(|ending| Some(&ending.outcome) != usual) {
+        let usual = runs.first().map(|first| Outcome::of(&first.run));
+        let fails = |example: &&Example| signs(&example.plan, &example.run).iter().any(|sign| matches!(sign, Sign::Failure(..)));
+        let failures = runs.iter().filter(fails).map(|example| Outcome::of(&example.run));
+        for outcome in failures.filter(|outcome| Some(outcome) != usual.as_ref()) {
             any = true;
-            new |= self.suspected.insert(format!("failure/{:?}", ending.outcome));
+            new |= self.suspected.insert(format!("failure/{outcome:?}"));
         }
         if any {
             self.search.spare(number as u32);
@@ -425,20 +429,19 @@ impl Explorer<'_> {
         if new && !self.hunted.contains(&number) {
             self.hunted.push(number);
         }
-        let ended = phase.ordinary.as_ref().and_then(|o| o.run.records.ended.as_ref());
+        let ended = runs.first().and_then(|o| o.run.records.ended.as_ref());
         if ended.is_some_and(|ended| ended.wakes == 0) {
             self.wakeless.insert(number);
         }
-        if let Some(ending) = phase.ordinary.take()
-            && !matches!(ending.outcome, Outcome::Exit(_))
-            && ending.outcome.as_harm().is_some()
+        if let Some(ending) = runs.into_iter().next()
+            && usual.is_some_and(|outcome| !matches!(outcome, Outcome::Exit(_)) && outcome.as_harm().is_some())
             && !self
                 .bad
                 .iter()
                 .any(|(_, known, _)| BadEnd::of(&known.run).same(&BadEnd::of(&ending.run)))
         {
             new = true;
-            self.bad.push((number, ending, phase));
+            self.bad.push((number, ending, phase.sites));
         }
         new
     }

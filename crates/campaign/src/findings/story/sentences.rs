@@ -91,6 +91,14 @@ fn of_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described
 fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentence {
     let object = name(step, described);
     let (does, effect) = match (step.access, step.object) {
+        (Some(access), _) if let Some(number) = described.descriptor(access.bytes.start) => {
+            let verb = if access.kind.writes() {
+                "closes or replaces"
+            } else {
+                "uses"
+            };
+            (format!("{verb} descriptor {number}"), None)
+        }
         (Some(access), _) => {
             let atomically = if access.kind.is_atomic() { "atomically " } else { "" };
             let is_call = described.sites.is_on_sync_object(access.site);

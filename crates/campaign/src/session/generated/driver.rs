@@ -4,7 +4,7 @@ use super::lead::{Lead, Sign, Urgency};
 use super::leads::Leads;
 use super::omissions::Omissions;
 use super::searcher::{Search, Searcher};
-use crate::options::{Hunt, HuntError, Options, ScenarioHunt};
+use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::Earlier;
 use crate::program::footprint::Footprints;
 use crate::progress::Progress;
@@ -156,7 +156,7 @@ impl<'a> Driver<'a> {
         };
         let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
         let stop = || has_lead.load(Relaxed);
-        let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |scenario| {
+        let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |_, scenario| {
             let search = searcher.search(scenario, patience, &|sign| urgency(sign, scenario))?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
             Ok(search)
@@ -415,7 +415,8 @@ impl<'a> Driver<'a> {
             }
             .into(),
             previous_run: None,
-            scenario: Some(ScenarioHunt { values, lead }),
+            scenario: Some(values),
+            extent: lead.map_or(Extent::Hunt, |plan| Extent::Lead(plan.into())),
             ..self.options.clone()
         };
         let given = Given {

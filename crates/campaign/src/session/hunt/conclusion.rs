@@ -1,198 +1,230 @@
-//! The end of a hunt, whatever ended it: joins what its searches and proofs have found into the findings of its report.
+//! The end of a hunt, whatever has ended it: decides the claims that are still open.
 
-use super::always::AlwaysBad;
-use super::findings::Findings;
-use super::results::{Judged, SearchOutcome, proven_ends};
-use super::subject::Subject;
+use super::claim::{ClaimId, Excuse, Race, Reported, State};
+use super::hunter::{Flow, Halt, Hunter};
+use super::predictions::as_race;
+use super::runner::Basis;
+use super::{baseline_failure, directed, explain, failures, stalls};
+use crate::budget::SLACK;
 use crate::findings::describe;
-use crate::options::{Extent, Hunt, HuntError, ends_at_first_proof};
-use crate::predict::phase_one::PhaseOne;
-use crate::prove::allocation;
-use deadheat_confirm::BadEnd;
+use crate::options::{HuntError, ends_at_first_proof};
+use deadheat_confirm::RunError;
 use deadheat_confirm::candidate::Settled;
+use deadheat_confirm::limits::SLOWDOWN;
+use deadheat_confirm::log::Staleness;
+use deadheat_confirm::sign::Sign;
 use deadheat_model::Verdict;
-use deadheat_planner::{Allowance, Progress};
-use deadheat_report::notice::{BaselineNotice, Limit};
-use deadheat_report::{Notice, Trouble};
-use std::collections::BTreeSet;
+use deadheat_planner::{Allowance, Progress, Scope};
+use deadheat_report::Trouble;
+use std::time::Instant;
 
-impl Findings {
-    /// The report, and what detection has seen.
-    pub(super) fn conclude(
-        mut self,
-        subject: &mut Subject<'_>,
-        search: &SearchOutcome,
-    ) -> Result<(Hunt, PhaseOne), HuntError> {
-        let (progress, allowance) = (&search.progress, search.allowance);
-        subject.note_missing_detection(&self.phase);
-        self.races
-            .rank(subject, &mut self.phase, Some(Allowance::Limited(1)), true, allowance);
-        self.failures.judge_baseline(subject, &self.phase);
-        if subject.directs() {
-            subject.or_note(self.prove_dropped_failure(subject));
-            self.conclude_stalls(subject, allowance);
-            let has_failure = !self.failures.proven.is_empty() || self.weak.bad.is_some();
-            if has_failure && !ends_at_first_proof()
-                || !(subject.has_enough() && subject.options.is_enough(Verdict::Real))
-            {
-                self.minimise(subject, allowance, true);
-            }
+/// How far the search of a hunt has come.
+pub(super) struct Coverage {
+    pub progress: Progress,
+    /// The allowance of the runs that explain findings.
+    pub allowance: Allowance,
+    /// The search has ended because its share of the price was spent.
+    pub has_had_share: bool,
+    pub ended: Instant,
+}
+
+/// Does the work of a recipe until it ends or is stopped, and makes claims of all its predictions. It is an error if no run was made.
+pub(super) fn until_stopped(
+    hunter: &mut Hunter<'_>,
+    work: impl FnOnce(&mut Hunter<'_>) -> Flow,
+) -> Result<Coverage, HuntError> {
+    match work(hunter) {
+        Ok(()) => hunter.searches.is_done = true,
+        Err(Halt::Stopped) => {}
+        // What the hunt has found so far is still reported.
+        Err(Halt::Error(HuntError::Run(error))) if hunter.runner.has_baseline() || hunter.phase.schedules > 0 => {
+            hunter.notes.add_trouble(Trouble::of(error))
         }
-        if progress.has_tested_all {
-            allocation::resolve_hand_offs(&self.races.trials.candidates, &mut self.races.trials.cases);
-        }
-        subject.note_limits(&mut self, progress);
-        let misuses = subject.judge_misuses();
-        self.failures.judge_ordinary_uses(subject);
-        let ordinary = (self.failures.ordinary_crash.take(), self.failures.passing.take());
-        let (mut judged, mut phase) = self.join(subject);
-        judged.misuses = misuses;
-        match subject.fails_always(progress.random_runs, &judged.cases, ordinary, &phase) {
-            Some(AlwaysBad::Schedule(always)) => judged.bad.push(always),
-            Some(AlwaysBad::Crash(always)) => judged.crash = Some(always),
-            None => {}
-        }
-        subject.progress.finish();
-        subject.settle_errors(&judged, &mut phase)?;
-        Ok((subject.report(judged, &phase, search), phase))
+        Err(Halt::Error(error)) => return Err(error),
     }
-
-    /// See [`proven_ends`].
-    pub(super) fn proven_ends(&self) -> Vec<BadEnd> {
-        proven_ends(
-            &self.failures.proven,
-            &self.races.trials.cases,
-            &self.races.trials.rings,
-        )
+    match hunter.runner.basis {
+        Basis::Nothing if hunter.runner.stage.interrupted() => return Err(HuntError::Interrupted),
+        Basis::Nothing => return Err(HuntError::Spent),
+        _ => hunter.runner.set_deadline(false),
     }
+    let (view, searches) = (hunter.view(), &hunter.searches);
+    let (mut progress, allowance) = (
+        searches.planner.progress(&view),
+        searches.planner.proof_allowance(&view),
+    );
+    let has_had_share = searches.is_done && hunter.purse.is_closed();
+    progress.is_finished |= searches.is_done && !has_had_share;
+    let has_one_schedule = !hunter.depth.varies_schedules || hunter.runner.baseline.has_one_schedule();
+    progress.is_quiet |= hunter.first.scope == Scope::Whole && has_one_schedule;
+    hunter.record();
+    hunter.proofs.ranked = Default::default();
+    directed::rank(hunter, Some(Allowance::Limited(1)), true, allowance);
+    Ok(Coverage {
+        progress,
+        allowance,
+        has_had_share,
+        ended: Instant::now(),
+    })
+}
 
-    /// Joins the results of all kinds of run.
-    fn join(mut self, subject: &Subject<'_>) -> (Judged, PhaseOne) {
-        let (mut trials, mut bad) = (std::mem::take(&mut self.races.trials), self.failures.proven);
-        let shared = trials.own..trials.candidates.len();
-        trials
-            .suspects
-            .add_to(&mut trials.candidates, &mut trials.cases, &mut bad, &self.phase);
-        self.weak.add_to(&mut trials, &mut bad);
-        // What shows no more here stays the other input's.
-        for index in shared.rev() {
-            if describe::verdict(&trials.cases[index]) <= subject.options.earlier.verdict(&trials.candidates[index]) {
-                trials.left_out.push(trials.candidates.remove(index).fingerprint());
-                bad.append(&mut trials.cases.remove(index).bad);
-            }
-        }
-        let own = trials.candidates.iter().filter(|c| !subject.is_known(c));
-        let judged = Judged {
-            own: own.cloned().collect(),
-            candidates: trials.candidates,
-            cases: trials.cases,
-            cycles: trials.cycles,
-            rings: trials.rings,
-            bad,
-            crash: None,
-            misuses: Vec::new(),
-            ordinary_uses: self.failures.ordinary_uses,
-            suspects: trials.suspects,
-            causes: trials.causes,
-            left_out: trials.left_out,
-        };
-        (judged, self.phase)
+/// It is an error if no detection run has ended.
+pub(super) fn require_detection(hunter: &Hunter<'_>) {
+    let phase = &hunter.phase;
+    if phase.whole == 0 && !hunter.runner.stage.interrupted() {
+        hunter.notes.add_trouble(match phase.schedules {
+            0 => Trouble::BudgetBeforeDetection,
+            _ if phase.unseen_ends > 0 => Trouble::RawExit,
+            _ => Trouble::NoDetectionRunEnded { longest: phase.longest },
+        });
     }
 }
 
-impl Subject<'_> {
-    fn note_missing_detection(&self, phase: &PhaseOne) {
-        if phase.whole == 0 && !matches!(self.options.extent, Extent::Confirm(_)) && !self.interrupted() {
-            self.note_trouble(match phase.schedules {
-                0 => Trouble::BudgetBeforeDetection,
-                _ if phase.unseen_ends > 0 => Trouble::RawExit,
-                _ => Trouble::NoDetectionRunEnded { longest: phase.longest },
-            });
-        }
+/// Proves the signs that pass the test and are still due, those of the runs that proved or explained other claims included.
+pub(super) fn prove_signs(hunter: &mut Hunter<'_>, test: impl Fn(&Sign) -> bool) {
+    // A failure that came just before the end of the budget gets the time of a few runs, since it would otherwise stay unproven.
+    let (stage, deadline) = (&hunter.runner.stage, hunter.runner.stage.deadline());
+    if stage.stopped() && !hunter.ledger.fails_test() {
+        stage.set_deadline(Instant::now().checked_add(hunter.runner.longest * SLOWDOWN + SLACK));
     }
-
-    /// Adds the notices about what the hunt could not see or left out.
-    fn note_limits(&self, findings: &mut Findings, progress: &Progress) {
-        let has_failure = !findings.proven_ends().is_empty();
-        let (phase, trials) = (&mut findings.phase, &findings.races.trials);
-        phase.limits.add_uncontrolled(&self.baseline.run);
-        let mut notices = super::ordinary::notices(&self.baseline, self.has_baseline(), &phase.limits);
-        notices.extend(phase.limits.told());
-        notices.extend(self.suspected_helper().map(Notice::HelperChangesFiles));
-        let foreign: BTreeSet<&str> = phase.sites.foreign().collect();
-        if !foreign.is_empty() {
-            notices.push(Limit::UninstrumentedFiles(foreign.into_iter().map(String::from).collect()).into());
+    let mut skipped = Vec::new();
+    hunter.record();
+    while let Some(index) = hunter.ledger.due(true) {
+        let seen = &mut hunter.ledger.signs[index].about;
+        let needs_baseline = matches!(seen.sighting.sign, Sign::Failure(..) | Sign::Overdue);
+        let is_wanted = test(&seen.sighting.sign) && !hunter.runner.stage.stopped();
+        let has_enough = hunter.collector.has_enough() && !matches!(seen.sighting.sign, Sign::Misuse(..));
+        if !is_wanted || has_enough || needs_baseline && hunter.first.is_out_of_time {
+            skipped.push((index, std::mem::take(&mut seen.sighting.examples)));
+            continue;
         }
-        if phase.sites.has_calls() {
-            notices.push(Limit::SanitizerCode.into());
-        } else if let Some(file) = phase.sites.unlisted().next() {
-            notices.push(Limit::LinkedFilesUnknown(file.into()).into());
-        }
-        let has_made_all = progress.executions.is_some_and(|executions| executions.is_exhaustive());
-        notices.extend(
-            (progress.groups_left_out > 0 && !has_made_all)
-                .then(|| Limit::GroupsNotTried(progress.groups_left_out).into()),
-        );
-        notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
-        let cases = trials.candidates.iter().zip(&trials.cases);
-        let proven_only =
-            cases.filter(|(candidate, case)| case.settled == Some(Settled::Proven) && !self.is_known(candidate));
-        notices.extend(
-            Some(proven_only.count())
-                .filter(|count| *count > 0)
-                .map(Notice::FailuresNotSought),
-        );
-        if self.stage.program.is_python() {
-            notices.retain(|notice| {
-                !matches!(
-                    notice,
-                    Notice::FixedRandomness
-                        | Notice::Limit(
-                            Limit::UninstrumentedLibraries(_)
-                                | Limit::UninstrumentedFiles(_)
-                                | Limit::LinkedFilesUnknown(_)
-                        )
-                )
-            });
-            let names = self
+        let proven = failures::prove(hunter, index);
+        hunter.notes.or_default(proven);
+        hunter.record();
+    }
+    for (index, examples) in skipped {
+        let (seen, example) = (&mut hunter.ledger.signs[index].about, examples.first().cloned());
+        seen.sighting.examples = examples;
+        let is_failure = matches!(seen.sighting.sign, Sign::Failure(..) | Sign::FreedAccesses(_));
+        let is_open = is_failure && hunter.ledger.signs[index].state() == State::Open;
+        if let Some(example) = example.filter(|_| is_open) {
+            let is_usual = hunter
+                .runner
                 .baseline
-                .run
-                .records
-                .modules
-                .iter()
-                .skip(1)
-                .filter_map(|module| module.path.rsplit('/').next());
-            notices.push(Notice::PythonExtensions(names.map(String::from).collect()));
+                .shows(&deadheat_confirm::Outcome::of(&example.run));
+            let excuse = match is_usual {
+                true => Some(Excuse::InBaselineRuns),
+                false => hunter.ledger.fails_test().then_some(Excuse::TestFailsAlready),
+            };
+            let decided = hunter.ledger.without_proof(index, &example);
+            hunter.ledger.signs[index].decided = decided.or(excuse.map(State::Excused));
         }
-        // Whether the native run fails is luck, and says nothing new beside a proven failure.
-        if has_failure {
-            notices.retain(|notice| !matches!(notice, Notice::Baseline(BaselineNotice::NativeRunFails(_))));
-        }
-        self.note_all(notices);
     }
+    hunter.runner.stage.set_deadline(deadline);
+}
 
-    /// Runs that did not end are an error only if they showed nothing.
-    fn settle_errors(&mut self, judged: &Judged, phase: &mut PhaseOne) -> Result<(), HuntError> {
-        let others = judged.bad.len() + judged.ordinary_uses.iter().flatten().count() + judged.misuses.len();
-        let is_proven = judged.cases.iter().any(|case| case.shown.is_some()) || others > 0;
-        match self.endless.take() {
-            Some(_) if self.interrupted() && !is_proven => return Err(HuntError::Interrupted),
-            Some(error) if !is_proven && judged.candidates.is_empty() && self.stage.freed_uses.told().is_empty() => {
-                return Err(error);
-            }
-            // The baseline runs were stopped, even if later ones were not.
-            Some(_) => phase.inconclusive += 1,
-            None => {}
-        }
-        if is_proven
-            && matches!(
-                self.trouble(),
-                Some(Trouble::RawExit | Trouble::NoDetectionRunEnded { .. })
-            )
-        {
-            self.log.trouble.take();
-            phase.inconclusive += phase.unseen_ends;
-        }
-        Ok(())
+/// Explains the findings, and decides the signs that their runs have added.
+pub(super) fn explain_findings(hunter: &mut Hunter<'_>, coverage: &Coverage) {
+    let has_failure = hunter.ledger.signs.iter().any(|claim| claim.about.failure.is_some());
+    let has_enough = hunter.collector.has_enough() && hunter.options.is_enough(Verdict::Real);
+    if hunter.runner.endless.is_none() && (has_failure && !ends_at_first_proof() || !has_enough) {
+        explain::minimise(hunter, coverage.allowance, true);
     }
+}
+
+/// Decides all signs. Returns when the runs of their proofs and explanations have shown no further one.
+pub(super) fn decide_signs(hunter: &mut Hunter<'_>, coverage: &Coverage) {
+    if hunter.runner.has_baseline() {
+        let decided = baseline_failure::decide(hunter, coverage.progress.random_runs);
+        hunter.notes.or_default(decided);
+    }
+    loop {
+        let proven = hunter.ledger.proven_signs();
+        prove_signs(hunter, |_| true);
+        if hunter.runner.endless.is_none() && hunter.runner.has_baseline() {
+            let examined: Result<(), RunError> = stalls::conclude(hunter, coverage.allowance);
+            hunter.notes.or_default(examined);
+        }
+        if hunter.ledger.proven_signs() <= proven {
+            break;
+        }
+        explain_findings(hunter, coverage);
+    }
+    stalls::link_to_bugs(hunter);
+    // A failure is better explained by a run without stale reads.
+    let races = hunter.ledger.races.iter();
+    if let Some(race) = races
+        .clone()
+        .position(|claim| claim.fails_test && claim.about.case.harm.is_some())
+    {
+        let signs = hunter.ledger.signs.iter_mut();
+        let stale = signs.filter(|claim| {
+            claim.about.reported == Reported::Failure && claim.about.staleness() > Some(Staleness::None)
+        });
+        stale.for_each(|claim| claim.decided = Some(State::CausedBy(ClaimId::Race(race))));
+    }
+}
+
+/// Decides the races that need no further run, and joins those that several claims are about.
+pub(super) fn decide_races(hunter: &mut Hunter<'_>, coverage: &Coverage) {
+    let examined = stalls::examine_races(hunter);
+    hunter.notes.or_default(examined);
+    let (ledger, earlier) = (&mut hunter.ledger, &hunter.options.earlier);
+    for &index in &hunter.ranking.races {
+        let claim = &mut ledger.races[index];
+        let Race { candidate, case, .. } = &mut claim.about;
+        if coverage.progress.has_tested_all && candidate.is_ordered && case.shown.is_none() {
+            case.settled = Some(Settled::HandOff);
+        }
+        if hunter.ranking.is_shared(index) && describe::verdict(case) <= earlier.verdict(candidate) {
+            claim.decided = Some(State::Excused(Excuse::OtherInput));
+        }
+    }
+    for index in 0..ledger.warnings.len() {
+        if let Some((candidate, case)) = as_race(&ledger.warnings[index].about.case, &hunter.phase.sites) {
+            let race = ledger.add_race(Race::new(candidate, case, false));
+            ledger.races[race].explained = ledger.warnings[index].explained;
+            ledger.warnings[index].decided = Some(State::CausedBy(ClaimId::Race(race)));
+        }
+    }
+    // Of two claims about one pair, the stronger stands, or else the earlier.
+    let strength = |race: &Race| {
+        (
+            race.case.shown.is_some(),
+            race.case.shown.is_none() && race.candidate.precise,
+        )
+    };
+    for later in Vec::from_iter((0..ledger.races.len()).filter(|index| !ledger.races[*index].about.is_predicted)) {
+        let own = &ledger.races[later].about;
+        let is_twin = |index: &usize| {
+            let other = &ledger.races[*index];
+            (*index < later || other.about.is_predicted)
+                && other.is_listed()
+                && other.about.fingerprint == own.fingerprint
+        };
+        if let Some(twin) = (0..ledger.races.len()).find(is_twin) {
+            let is_stronger = strength(own) > strength(&ledger.races[twin].about);
+            let (loser, winner) = if is_stronger { (twin, later) } else { (later, twin) };
+            ledger.races[loser].decided = Some(State::CausedBy(ClaimId::Race(winner)));
+        }
+    }
+}
+
+/// Runs that did not end are an error only if they showed nothing.
+pub(super) fn require_end(hunter: &mut Hunter<'_>) -> Result<(), HuntError> {
+    let (ledger, phase) = (&hunter.ledger, &mut hunter.phase);
+    let is_use = |sign: &Sign| matches!(sign, Sign::BaselineUse(..) | Sign::Misuse(..));
+    let has_claim = ledger.races.iter().any(|claim| claim.is_listed())
+        || ledger.signs.iter().any(|claim| is_use(&claim.about.sighting.sign));
+    match hunter.runner.endless.take() {
+        Some(_) if hunter.runner.stage.interrupted() && !ledger.has_proof() => return Err(HuntError::Interrupted),
+        Some(error) if !ledger.has_proof() && !has_claim => return Err(error),
+        // The baseline runs were stopped, even if later ones were not.
+        Some(_) => phase.inconclusive += 1,
+        None => {}
+    }
+    let lacks_end = |trouble: &mut Trouble| matches!(trouble, Trouble::RawExit | Trouble::NoDetectionRunEnded { .. });
+    if ledger.has_proof() && hunter.notes.trouble.get_mut().take_if(lacks_end).is_some() {
+        phase.inconclusive += phase.unseen_ends;
+    }
+    Ok(())
 }

@@ -1,166 +1,233 @@
-//! The failures, misuses and uses of freed blocks that a hunt's runs showed without being directed at them.
+//! Decides the claim of a sign: by a proof, by a link to the claim that covers it, or by an excuse.
 
-mod timing;
+use super::claim::{ClaimId, Excuse, Reported, State};
+use super::hunter::Hunter;
+use super::publish;
+use super::runner::MIN_LIMIT;
+use crate::prove::minimisation;
+use crate::search::edge_codes::is_harness;
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::failure::happened;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::limits::RUNAWAY_FACTOR;
+use deadheat_confirm::log::{Example, Staleness};
+use deadheat_confirm::minimise::Minimiser;
+use deadheat_confirm::run::plans::is_runaway;
+use deadheat_confirm::sign::Sign;
+use deadheat_confirm::{Outcome, ProvenFailure, RunError, freed_use, hang};
+use deadheat_planner::SAMPLE;
+use deadheat_planner::policies::Policies;
+use deadheat_wire::plan::{Policy, Scheduling};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use super::freed_blocks::FreedUseProofs;
-use super::subject::Subject;
-use crate::options::Extent;
-use crate::predict::phase_one::{Ending, PhaseOne};
-use deadheat_confirm::candidate::{BadRun, Shown};
-use deadheat_confirm::ends::stalled::is_stalled_failure;
-use deadheat_confirm::misuse::SeenMisuse;
-use deadheat_confirm::{BadEnd, Outcome, RunError};
-
-/// See the module.
-#[derive(Default)]
-pub(super) struct Failures {
-    /// Those that were repeated.
-    pub proven: Vec<BadRun>,
-    /// How many of them random schedules found.
-    pub by_random: usize,
-    /// A repeated run that passes, if every baseline run fails.
-    pub passing: Option<Shown>,
-    /// The crash of every baseline run, repeated.
-    pub ordinary_crash: Option<BadRun>,
-    /// For each use of a freed block in the baseline runs, the repetition that showed it, if it did.
-    pub ordinary_uses: Vec<Option<BadRun>>,
-    pub freed_uses: FreedUseProofs,
-    /// The baseline runs, or a misuse, wait to be judged.
-    has_unjudged_runs: bool,
-    has_seen_misuse: bool,
-    has_judged_baseline: bool,
-    /// How many of detection's failures and double frees are judged.
-    endings_judged: usize,
-    double_frees_judged: usize,
-    /// Whether the baseline schedule has run with immediate reuse of freed blocks.
-    tried_reuse: bool,
+/// The result of an attempt at a proof.
+enum Attempt {
+    Proven(Box<ProvenFailure>),
+    Decided(State),
 }
 
-impl Failures {
-    /// Whether a run has had a misuse, or a failure is proven.
-    pub fn has_any(&self) -> bool {
-        self.has_seen_misuse || !self.proven.is_empty()
-    }
-
-    pub fn note_misuse(&mut self) {
-        self.has_unjudged_runs |= !std::mem::replace(&mut self.has_seen_misuse, true);
-    }
-
-    /// The baseline runs were made.
-    pub fn take_baseline(&mut self, subject: &Subject<'_>, phase: &PhaseOne) -> Result<(), RunError> {
-        self.has_unjudged_runs = true;
-        self.run_first_schedule(subject, phase)
-    }
-
-    /// Keeps a failure that was repeated, and hands it to the session.
-    pub fn add(&mut self, subject: &Subject<'_>, bad: BadRun, phase: &PhaseOne) {
-        subject.found_ends(std::slice::from_ref(&bad), phase);
-        self.proven.push(bad);
-    }
-
-    /// Whether [`Failures::judge`] has work.
-    pub fn has_new(&self, subject: &Subject<'_>, phase: &PhaseOne) -> bool {
-        let fails =
-            |ending: &Ending| !is_stalled_failure(&ending.run) && subject.baseline.harm(&ending.outcome).is_some();
-        self.has_unjudged_runs
-            || self.endings_judged < phase.endings.len()
-            || self.double_frees_judged < phase.double_frees.len()
-            || self.ordinary_uses.len() < subject.stage.freed_uses.told().len()
-            || !self.tried_reuse && phase.ordinary.as_ref().is_some_and(fails)
-            || phase.has_stalled()
-    }
-
-    /// Keeps the deadlock and the misuses of the baseline runs. A deadlock is one although they show it too.
-    pub fn judge_baseline(&mut self, subject: &Subject<'_>, phase: &PhaseOne) {
-        let is_due = subject.options.extent != Extent::Detect && subject.has_baseline();
-        if is_due && !std::mem::replace(&mut self.has_judged_baseline, true) {
-            let examined = subject.examine_stopped_baseline();
-            let mut deadlock = subject.or_note(examined.and_then(|()| subject.judge().ordinary_deadlock()));
-            deadlock.iter_mut().for_each(|bad| subject.shorten(bad, phase));
-            self.proven.extend(deadlock);
-            self.ordinary_crash = subject.repeat_ordinary_crash(phase);
-        }
-    }
-
-    /// Repeats the failures of the search's runs that are new, and the misuses and the uses of freed blocks.
-    pub fn judge(&mut self, subject: &Subject<'_>, phase: &PhaseOne) {
-        self.judge_baseline(subject, phase);
-        if std::mem::take(&mut self.has_unjudged_runs) {
-            subject.judge_misuses();
-        }
-        self.judge_ordinary_uses(subject);
-        let (judge, mut found) = (subject.judge(), std::mem::take(&mut self.proven));
-        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
-        let judged = std::mem::replace(&mut self.double_frees_judged, phase.double_frees.len());
-        for plan in &phase.double_frees[judged..] {
-            match judge.freed_use_under(plan) {
-                Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => subject.note_error(error),
-            }
-        }
-        // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
-        let ordinary = phase
-            .ordinary
-            .as_ref()
-            .filter(|ending| !is_stalled_failure(&ending.run));
-        let anyway = ordinary.map(|ending| &ending.outcome);
-        let schedules =
-            |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
-        // Those runs have no quarantine either.
-        if anyway.is_some_and(|end| subject.baseline.harm(end).is_some())
-            && !std::mem::replace(&mut self.tried_reuse, true)
-        {
-            match judge.failure_with_reuse(&subject.baseline.fifo_plan, true) {
-                Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => subject.note_error(error),
-            }
-        }
-        for ending in new.iter().filter(schedules) {
-            let Some(harm) = subject.baseline.harm(&ending.outcome) else {
-                continue;
-            };
-            let end = BadEnd::of(&ending.run);
-            if subject.stop() || found.iter().any(|b| b.end().same(&end)) {
-                continue;
-            }
-            match judge.as_freed_use(&ending.portable, &harm) {
-                Ok(Some(bad)) => {
-                    if !bad.is_among(&found) {
-                        found.push(bad);
-                    }
-                    continue;
-                }
-                Ok(None) => {}
-                Err(error) => subject.note_error(error),
-            }
-            found.extend(judge.failure(&ending.plan, &ending.run).ok().flatten());
-        }
-        for stalled in phase.take_stalled() {
-            let end = BadEnd::of(&stalled.run);
-            if !found.iter().any(|known| known.end().same(&end)) {
-                let bad = judge.failure(&stalled.plan, &stalled.run).ok().flatten();
-                found.extend(bad.filter(|bad| !bad.is_among(&found)));
-            }
-        }
-        subject.found_ends(&found, phase);
-        self.proven = found;
-    }
-
-    /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
-    pub fn judge_ordinary_uses(&mut self, subject: &Subject<'_>) {
-        for seen in subject.stage.freed_uses.told().iter().skip(self.ordinary_uses.len()) {
-            if subject.stop() || subject.options.extent == Extent::Detect {
-                return;
-            }
-            self.ordinary_uses
-                .push(subject.or_note(subject.judge().ordinary_use(seen)));
-        }
+impl Attempt {
+    fn of(proven: Option<ProvenFailure>, otherwise: State) -> Attempt {
+        proven.map_or(Attempt::Decided(otherwise), |failure| Attempt::Proven(failure.into()))
     }
 }
 
-impl Subject<'_> {
-    /// The misuses of synchronisation that all runs so far showed, each repeated.
-    pub(super) fn judge_misuses(&self) -> Vec<SeenMisuse> {
-        self.or_note(self.judge().misuses(&|| self.stage.stopped()))
+/// Calls `work` with a minimiser that has no runs yet, and knows no failure.
+pub(super) fn with_minimiser<T>(hunter: &Hunter<'_>, work: impl FnOnce(Minimiser<'_>) -> T) -> T {
+    let (executor, sites) = (hunter.runner.executor(), &hunter.phase.sites);
+    work(Minimiser {
+        executor,
+        runs: 0,
+        stop: &|| executor.stopped(),
+        averts: false,
+        is_harness: &|run, process, step| is_harness(sites, run, process, step),
+        harm: &|_| None,
+    })
+}
+
+/// Makes an attempt at the proof of the sign at `index`.
+pub(super) fn prove(hunter: &mut Hunter<'_>, index: usize) -> Result<(), RunError> {
+    let seen = &mut hunter.ledger.signs[index].about;
+    let (sign, examples) = (seen.sighting.sign.clone(), seen.take_examples());
+    let (judge, Some(example)) = (hunter.runner.judge(), examples.first()) else {
+        return Ok(());
+    };
+    let attempt = match &sign {
+        Sign::Failure(..) | Sign::Stall(..) => prove_failure(hunter, index, example)?,
+        Sign::DoubleFree => {
+            let proven = judge.prove_freed_use(&example.plan, &example.run)?;
+            Attempt::of(proven, State::Excused(Excuse::Refuted))
+        }
+        Sign::FreedAccesses(addresses) => prove_freed_accesses(hunter, addresses, example)?,
+        Sign::Overdue => Attempt::Decided(continue_overdue(hunter, example)?),
+        Sign::BaselineUse(..) => return prove_baseline_use(hunter, index, &sign, example),
+        Sign::Misuse(..) => return prove_misuse(hunter, index, &sign, &examples),
+    };
+    match attempt {
+        Attempt::Proven(failure) => {
+            if hunter.ledger.set_failure(index, *failure) {
+                publish::announce(hunter, [ClaimId::Sign(index)]);
+            }
+        }
+        // The claim keeps its proof if one with fewer stale reads was not found.
+        Attempt::Decided(_) if hunter.ledger.signs[index].state() == State::Proven => {}
+        Attempt::Decided(state) => hunter.ledger.signs[index].decided = Some(state),
     }
+    Ok(())
+}
+
+fn prove_failure(hunter: &mut Hunter<'_>, index: usize, example: &Example) -> Result<Attempt, RunError> {
+    let (judge, Example { plan, run }) = (hunter.runner.judge(), example);
+    let (outcome, baseline) = (Outcome::of(run), judge.baseline);
+    let is_of_baseline = *plan == baseline.fifo_plan;
+    let has_harm = judge.harm(run).is_some();
+    if !has_harm && (baseline.shows(&outcome) || freed_use::waits_in_freed_block(&run.records)) {
+        hunter.ledger.signs[index].about.failure = repeat_baseline_crash(hunter, example)?;
+        return Ok(Attempt::Decided(State::Excused(Excuse::InBaselineRuns)));
+    }
+    if let Some(state) = hunter.ledger.without_proof(index, example) {
+        return Ok(Attempt::Decided(state));
+    }
+    // Detecting bodies have frames of their own, so their failure under the default schedule may be deadheat's doing.
+    let is_of_detection = plan.mode.detects()
+        && outcome != Outcome::Deadlock
+        && !hunter.ledger.passed.with_detection
+        && (hunter.first.failure.as_ref()).is_some_and(|first| first.alike(&outcome));
+    let mut proven = match is_of_detection {
+        _ if !has_harm => None,
+        true if Staleness::of(plan, run) == Staleness::None => judge.prove_without_detection(example)?,
+        true => None,
+        false => judge.prove_failure(example)?,
+    };
+    if let Some(failure) = proven.as_mut().filter(|_| is_of_baseline) {
+        with_minimiser(hunter, |minimiser| minimisation::shortened(minimiser, failure))?;
+    }
+    // Until it is shown to last, a hang may be a long computation. If that ends badly, it has a sign of its own.
+    let has_ended =
+        proven.is_none() && outcome == Outcome::Hang && hang::lasts(judge.executor, plan, run)? == Some(false);
+    let otherwise = match has_ended {
+        true => State::Excused(Excuse::Refuted),
+        false => State::Unproven,
+    };
+    Ok(Attempt::of(proven, otherwise))
+}
+
+/// Repeats a crash of all baseline runs, and looks for it in the first rounds of a long test. Whether it is a finding is decided at
+/// the end, but the search that follows may use up the budget.
+fn repeat_baseline_crash(
+    hunter: &Hunter<'_>,
+    Example { plan, run }: &Example,
+) -> Result<Option<ProvenFailure>, RunError> {
+    let baseline = &hunter.runner.baseline;
+    let is_crash = |outcome: &Outcome| !matches!(outcome, Outcome::Exit(_)) && !outcome.was_asked_for();
+    if *plan != baseline.fifo_plan || !baseline.always_fails().is_some_and(is_crash) {
+        return Ok(None);
+    }
+    let mut crash = happened(hunter.runner.executor(), plan, run)?.and_then(ProvenFailure::of);
+    if let Some(crash) = &mut crash {
+        with_minimiser(hunter, |minimiser| minimisation::shortened(minimiser, crash))?;
+    }
+    Ok(crash)
+}
+
+fn prove_baseline_use(hunter: &mut Hunter<'_>, index: usize, sign: &Sign, example: &Example) -> Result<(), RunError> {
+    let failure = hunter.runner.judge().prove_baseline_use(sign, example)?;
+    let claim = &mut hunter.ledger.signs[index];
+    claim.decided = Some(failure.as_ref().map_or(State::Unproven, |_| State::Proven));
+    (claim.about.failure, claim.about.reported) = (failure, Reported::Crash);
+    publish::announce(hunter, [ClaimId::Sign(index)]);
+    Ok(())
+}
+
+fn prove_misuse(hunter: &mut Hunter<'_>, index: usize, sign: &Sign, examples: &[Arc<Example>]) -> Result<(), RunError> {
+    let mut attempts = examples
+        .iter()
+        .map(|example| hunter.runner.judge().prove_misuse(sign, example));
+    let proof = attempts.find_map(Result::transpose).transpose()?;
+    let claim = &mut hunter.ledger.signs[index];
+    claim.decided = Some(proof.as_ref().map_or(State::Unproven, |_| State::Proven));
+    claim.about.misuse = proof;
+    publish::announce(hunter, [ClaimId::Sign(index)]);
+    Ok(())
+}
+
+/// Proves one of the accesses to freed blocks that a run has listed.
+fn prove_freed_accesses(
+    hunter: &mut Hunter<'_>,
+    addresses: &BTreeSet<u64>,
+    Example { plan, run }: &Example,
+) -> Result<Attempt, RunError> {
+    let decided = hunter.ledger.signs.iter().enumerate();
+    let decided = decided.filter(|(_, claim)| matches!(claim.state(), State::Proven | State::CausedBy(_)));
+    let mut left = addresses.clone();
+    for (index, claim) in decided {
+        if let Sign::FreedAccesses(known) = &claim.about.sighting.sign {
+            left.retain(|address| !known.contains(address));
+            if left.is_empty() {
+                return Ok(Attempt::Decided(State::CausedBy(ClaimId::Sign(index))));
+            }
+        }
+    }
+    // These schedules depend on code addresses, so the plain bodies need other seeds to show the same.
+    let retries = matches!(plan.policy, Policy::Overtaken { .. })
+        && !std::mem::replace(&mut hunter.proofs.has_retried_freed_use, true);
+    let mut rules: Rules = hunter.runner.rules.clone();
+    rules.plan.extension.second.max_steps = plan.extension.second.max_steps;
+    let policies = Policies::new(rules.seed, rules.switch, &[]);
+    let overtaking = |number: u32| Scheduling {
+        policy: policies.overtaken(!number, Vec::new()),
+        ..rules.plan.scheduling()
+    };
+    let baseline_use = |hunter: &Hunter<'_>| {
+        let mut signs = hunter.ledger.signs.iter();
+        signs.rposition(|claim| matches!(claim.about.sighting.sign, Sign::BaselineUse(..)))
+    };
+    let (known, seeds) = (baseline_use(hunter), (SAMPLE..3 * SAMPLE).filter(|_| retries));
+    for schedule in [plan.scheduling()].into_iter().chain(seeds.map(overtaking)) {
+        let runner = &hunter.runner;
+        let judge = Judge {
+            rules: &rules,
+            ..runner.judge()
+        };
+        let limit = (Outcome::of(run).inconclusive()).then(|| runner.lower_limit(runner.limit_after(run)));
+        if let Some(failure) = judge.prove_freed_accesses(&schedule, run)? {
+            return Ok(Attempt::Proven(failure.into()));
+        }
+        drop(limit);
+        hunter.record();
+        if baseline_use(hunter) != known || hunter.runner.must_stop() {
+            break;
+        }
+    }
+    let cause = baseline_use(hunter).map(|index| State::CausedBy(ClaimId::Sign(index)));
+    Ok(Attempt::Decided(match cause {
+        None if hunter.ledger.fails_with_failure() => State::Excused(Excuse::TestFailsAlready),
+        cause => cause.unwrap_or(State::Unproven),
+    }))
+}
+
+/// Finds out whether a run that was stopped would ever end. If it turns out to hang or to fail, that has a sign of its own.
+fn continue_overdue(hunter: &Hunter<'_>, example: &Example) -> Result<State, RunError> {
+    let (runner, Example { plan, run }) = (&hunter.runner, example);
+    let baseline = &runner.baseline;
+    if runner.endless.is_some() || baseline.is_bounded() || baseline.stopped() > 0 {
+        return Ok(State::Excused(Excuse::InBaselineRuns));
+    }
+    if hunter.ledger.fails_test() {
+        return Ok(State::Excused(Excuse::TestFailsAlready));
+    }
+    // A limit that the user or the budget has lowered stops ordinary runs too. The report counts those.
+    let has_had_time = run.elapsed >= (runner.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
+    if !has_had_time && !is_runaway(plan, run) {
+        return Ok(State::Excused(Excuse::Refuted));
+    }
+    let again = runner.judge().continue_overdue(example)?;
+    let is_stuck = again.records.steps == run.records.steps || is_runaway(plan, &again);
+    Ok(
+        match Outcome::of(&again).inconclusive() && is_stuck && !runner.stage.stopped() {
+            true => State::Unproven,
+            false => State::Excused(Excuse::Refuted),
+        },
+    )
 }

@@ -3,16 +3,17 @@
 //! A candidate is a pair of statements. If those are in a container or a helper, one candidate stands for the races of all
 //! its callers, and its proof shows only one. A few more directed runs list the meetings of the others.
 
-use super::results::Found;
-use super::subject::Subject;
+use super::archive::Entry;
+use super::hunter::Hunter;
+use super::suppressed_races;
 use crate::findings::describe::Names;
-use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use deadheat_confirm::Case;
 use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_model::Verdict;
-use deadheat_report::Finding;
+use deadheat_planner::Allowance;
 use deadheat_report::cause::{self, Origin, Sources};
+use deadheat_report::{Finding, Trouble};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
@@ -21,79 +22,72 @@ const RUNS_PER_ORIGIN: usize = 4;
 /// Directed runs that are made however long a run takes.
 const MIN_RUNS: u32 = 2;
 
-impl Subject<'_> {
-    /// Adds the races that other callers have at the statements of the proven and the suppressed races.
-    pub(super) fn add_other_callers(
-        &self,
-        candidates: &[Candidate],
-        found: &mut Vec<Found>,
-        names: &mut Names<'_>,
-        allowance: deadheat_planner::Allowance,
-    ) {
-        if self.options.extent != Extent::Hunt || !self.explains(allowance) {
-            return;
+/// The races that other callers have at the statements of the proven and the suppressed races.
+pub(super) fn other_callers(hunter: &Hunter<'_>, entries: &[Entry], allowance: Allowance) -> Vec<Entry> {
+    if !hunter.explains_races(allowance) {
+        return Vec::new();
+    }
+    let (mut names, mut further) = (Names::new(&hunter.phase.sites), Vec::new());
+    let listed = hunter.ledger.races.iter().filter(|claim| claim.is_listed());
+    let candidates = listed.map(|claim| &claim.about.candidate);
+    let mut sources = Sources::default();
+    let mut located = |mut race: Finding| {
+        race.origin = Some(Origin::of(&race, None, &mut sources));
+        race
+    };
+    let mut suppressed = suppressed_races::candidates(hunter);
+    suppressed.retain(|candidate| candidate.precise);
+    let proven = entries
+        .iter()
+        .map(|(f, _)| f)
+        .filter(|f| f.verdict > Verdict::Suspected && !f.accesses.is_empty());
+    let predicted = suppressed.iter().map(|c| names.race(c, &Case::new(c.targets.clone())));
+    let mut known: Vec<Finding> = proven.cloned().chain(predicted).map(&mut located).collect();
+    // The pairs that meet most reliably, and do not end the run, come first.
+    known.sort_by_key(|race| {
+        (
+            race.harm.is_some(),
+            Reverse(100 * race.directed_hits / race.directed_tries.max(1)),
+        )
+    });
+    let by_fingerprint: HashMap<String, &Candidate> = candidates
+        .filter(|candidate| !hunter.proofs.is_known(candidate))
+        .chain(suppressed.iter().copied())
+        .map(|c| (c.fingerprint(), c))
+        .collect();
+    let shared = known.iter().filter(|race| race.is_in_shared_code());
+    let runs = plan_runs(
+        shared.filter_map(|race| Some((&race.origin.as_ref()?.key, *by_fingerprint.get(&race.fingerprint)?))),
+    );
+    for (number, candidate) in (0..).zip(runs) {
+        if hunter.runner.must_stop() || number >= MIN_RUNS && !allowance.affords(2 * (number as usize + 1)) {
+            break;
         }
-        let mut sources = Sources::default();
-        let mut located = |mut race: Finding| {
-            race.origin = Some(Origin::of(&race, None, &mut sources));
-            race
-        };
-        let suppressed: Vec<Candidate> = self
-            .suppressed
-            .borrow_mut()
-            .candidates()
-            .filter(|c| c.precise)
-            .cloned()
-            .collect();
-        let proven = found
-            .iter()
-            .map(|(f, _)| f)
-            .filter(|f| f.verdict > Verdict::Suspected && !f.accesses.is_empty());
-        let predicted = suppressed.iter().map(|c| names.race(c, &Case::new(c.targets.clone())));
-        let mut known: Vec<Finding> = proven.cloned().chain(predicted).map(&mut located).collect();
-        // The pairs that meet most reliably, and do not end the run, come first.
-        known.sort_by_key(|race| {
-            (
-                race.harm.is_some(),
-                Reverse(100 * race.directed_hits / race.directed_tries.max(1)),
-            )
-        });
-        let by_fingerprint: HashMap<String, &Candidate> = candidates
-            .iter()
-            .chain(&suppressed)
-            .map(|c| (c.fingerprint(), c))
-            .collect();
-        let shared = known.iter().filter(|race| race.is_in_shared_code());
-        let runs = plan_runs(
-            shared.filter_map(|race| Some((&race.origin.as_ref()?.key, *by_fingerprint.get(&race.fingerprint)?))),
-        );
-        for (number, candidate) in (0..).zip(runs) {
-            if self.stop() || number >= MIN_RUNS && !allowance.affords(2 * (number as usize + 1)) {
+        let (shown, meetings) = match hunter.runner.judge().every_meeting(&candidate.targets, number) {
+            Ok(Some(proven)) => proven,
+            Ok(None) => continue,
+            Err(error) => {
+                hunter.notes.add_trouble(Trouble::of(error));
                 break;
             }
-            let (shown, meetings) = match self.judge().every_meeting(&candidate.targets, number) {
-                Ok(Some(proven)) => proven,
-                Ok(None) => continue,
-                Err(error) => {
-                    self.note_error(error);
-                    break;
-                }
-            };
-            let mut case = Case::new(candidate.targets.clone());
-            (case.shown, case.tries, case.hits) = (Some(shown), 1, 1);
-            for meeting in meetings {
-                case.shown.iter_mut().for_each(|shown| shown.meeting = Some(meeting));
-                let mut race = located(names.race(candidate, &case));
-                if !known.iter().any(|other| cause::has_same_origin(other, &race)) {
-                    let key = race.origin.as_ref().map_or("", |origin| &origin.key);
-                    race.fingerprint = cause::corrected(&race.fingerprint, key);
-                    found.push((race.clone(), case.shown.as_ref().map(|shown| self.execution(shown))));
-                    known.push(race);
-                }
+        };
+        let mut case = Case::new(candidate.targets.clone());
+        (case.shown, case.tries, case.hits) = (Some(shown), 1, 1);
+        for meeting in meetings {
+            case.shown.iter_mut().for_each(|shown| shown.meeting = Some(meeting));
+            let mut race = located(names.race(candidate, &case));
+            if !known.iter().any(|other| cause::has_same_origin(other, &race)) {
+                let key = race.origin.as_ref().map_or("", |origin| &origin.key);
+                race.fingerprint = cause::corrected(&race.fingerprint, key);
+                further.push((
+                    race.clone(),
+                    case.shown.as_ref().map(|shown| hunter.archive.execution(shown)),
+                ));
+                known.push(race);
             }
         }
-        self.progress.finish();
     }
+    further
 }
 
 /// The candidate of each run: the origins take turns, and so do the pairs of one origin.

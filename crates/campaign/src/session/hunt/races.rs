@@ -1,248 +1,234 @@
-//! The candidates of a hunt, and the proofs of those that detection has left unordered.
+//! The immediate proofs of the races that detection has left unordered. The other candidates wait for their directed runs.
 
-use super::proving::Trials;
-use super::stored::aim_at_meeting;
-use super::subject::Subject;
-use crate::findings::describe::Names;
-use crate::options::Extent;
-use crate::predict::candidate::Candidate;
-use crate::predict::phase_one::PhaseOne;
+use super::claim::{Claim, ClaimId, Race};
+use super::hunter::Hunter;
+use super::predictions::{add_races, aim_at_meeting};
+use super::publish;
+use super::searchable::{has_libraries, library_may_order};
+use crate::predict::detection::Detection;
 use crate::prove::allocation::{self, ProofEnd};
+use crate::search::weak::WeakProofs;
 use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::Verdict;
-use deadheat_planner::{Allowance, Cost, Effort, Scope};
-use std::collections::{HashMap, HashSet};
-use std::time::Duration;
+use deadheat_planner::{Cost, Effort, RunEnd, Scope};
 
 /// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
 const DIRECTED_PER_BATCH: usize = 4;
+/// The most races under stale reads that get an attempt at a proof. Further ones are listed as unproven.
+const MAX_STALE_RACES: usize = 8;
 
-/// A directed run for a proof alone.
-type Prove = fn(Judge<'_>, &mut Case) -> Result<(), RunError>;
-
-/// See the module. Candidates and cycles are named by their fingerprints.
-#[derive(Default)]
-pub(super) struct Races {
-    /// The latest ranking.
-    pub trials: Trials,
-    /// The cases between two rankings, with whether their candidates were precise.
-    pub kept: HashMap<String, (Case, bool)>,
-    pub kept_cycles: HashMap<String, CycleCase>,
-    /// The candidates of the first run.
-    pub first: HashSet<String>,
-    /// Candidates that had an attempt at a proof, with whether they were precise then.
-    attempts: HashSet<(String, bool)>,
-    /// Whether [`Races::try_library_pairs`] has stood in for the first tries of those.
-    pub has_tried_library_pairs: bool,
-    /// The time of the directed runs that were meant as proofs and proved nothing.
-    pub failed_tries: Duration,
-    /// The revision of the candidates at the last such attempt.
-    revision: u32,
+/// Whether some candidate waits for [`prove_new`].
+pub(super) fn has_new(hunter: &Hunter<'_>) -> bool {
+    let can_prove = hunter.runner.endless.is_none() || hunter.proofs.limit_after_stop.is_some();
+    can_prove && hunter.proofs.revision != hunter.phase.candidates.revision()
 }
 
-impl Races {
-    pub fn note_first_run(&mut self, phase: &PhaseOne) {
-        let unordered = phase.candidates.iter().filter(|candidate| !candidate.is_ordered);
-        self.first.extend(unordered.map(Candidate::fingerprint));
-    }
+/// The predicted races of this input that pass the test, precise ones first and then by their statements.
+fn select(hunter: &Hunter<'_>, test: impl Fn(&Race) -> bool) -> Vec<usize> {
+    let races = &hunter.ledger.races;
+    let is_own = |claim: &Claim<Race>| !hunter.options.earlier.has(&claim.about.candidate);
+    let is_due =
+        |claim: &Claim<Race>| claim.is_listed() && claim.about.is_predicted && test(&claim.about) && is_own(claim);
+    let mut due = Vec::from_iter((0..races.len()).filter(|index| is_due(&races[*index])));
+    due.sort_by_key(|index| {
+        let candidate = &races[*index].about.candidate;
+        (!candidate.precise, &candidate.first, &candidate.second)
+    });
+    due
+}
 
-    /// Whether some candidate waits for [`Races::prove_new`].
-    pub fn has_new(&self, phase: &PhaseOne) -> bool {
-        self.revision != phase.candidates.revision()
-    }
-
-    pub fn is_proven(&self, candidate: &Candidate) -> bool {
-        let is_same = |other: &Candidate| (&other.first, &other.second) == (&candidate.first, &candidate.second);
-        let mut ranked = self.trials.candidates.iter().zip(&self.trials.cases);
-        let kept = self.kept.get(&candidate.fingerprint());
-        kept.is_some_and(|(case, _)| case.shown.is_some())
-            || ranked.any(|(other, case)| case.shown.is_some() && is_same(other))
-    }
-
-    /// The case of a candidate. One without a proof starts again if its candidate has become precise.
-    pub fn case(&self, subject: &Subject<'_>, candidate: &Candidate, phase: &PhaseOne) -> Case {
-        match self.kept.get(&candidate.fingerprint()) {
-            Some((case, precise)) if case.shown.is_some() || *precise == candidate.precise => case.clone(),
-            _ => subject.stored_case(candidate, phase),
+/// Gives the claims those of their cases that have a proof, and publishes them. An attempt that fails counts as no try.
+fn keep_proven(hunter: &mut Hunter<'_>, tried: impl IntoIterator<Item = (usize, Case)>) {
+    let (has_libraries, mut proven) = (has_libraries(hunter), Vec::new());
+    for (index, mut case) in tried {
+        let race = &mut hunter.ledger.races[index].about;
+        // Unseen code has spoilt the schedule that left the pair unordered.
+        let is_spoilt =
+            race.candidate.precise && case.shown.is_none() && case.seen.is_none() && !case.unseen.is_empty();
+        if is_spoilt && has_libraries {
+            aim_at_meeting(&mut case, &race.candidate);
+        }
+        proven.extend(case.shown.is_some().then_some(ClaimId::Race(index)));
+        if case.shown.is_some() || is_spoilt {
+            race.case = case;
         }
     }
+    let entries = publish::announce(hunter, proven);
+    publish::save(hunter, &[], entries);
+}
 
-    /// Tries to prove the candidates of a run that was stopped.
-    pub(super) fn prove_stopped(&mut self, subject: &Subject<'_>, phase: &PhaseOne) -> Result<(), RunError> {
-        match subject.options.extent {
-            Extent::Detect => Ok(()),
-            _ => self.prove_with(
-                subject,
-                subject.judge(),
-                phase,
-                (true, ProofEnd::Early { whole_steps: None }),
-                |judge, case| judge.prove_by_meeting(case),
-            ),
-        }
+/// Tries to prove the candidates that are new or have become precise.
+pub(super) fn prove_new(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
+    hunter.proofs.revision = hunter.phase.candidates.revision();
+    add_races(hunter, false);
+    let (first, after_stop) = (&hunter.first, hunter.proofs.limit_after_stop.take());
+    let scope = after_stop.map_or(hunter.searches.scope, |_| Scope::Whole);
+    let directs = after_stop.is_some() || hunter.options.is_enough(Verdict::Real) || scope != Scope::Whole;
+    let has_whole_run = after_stop.is_none() && first.scope == Scope::Whole && first.summary.end != RunEnd::Stopped;
+    let end = match after_stop.is_some() || first.is_costly() {
+        true => ProofEnd::Early {
+            whole_steps: has_whole_run.then_some(first.summary.counts.steps),
+        },
+        false => ProofEnd::Whole,
+    };
+    let due = select(
+        hunter,
+        |Race {
+             candidate,
+             attempted,
+             case,
+             ..
+         }| {
+            let is_new = *attempted != Some(candidate.precise) && case.shown.is_none();
+            is_new && !candidate.is_ordered && (candidate.precise || directs)
+        },
+    );
+    let take = |index: &usize| {
+        let race = &mut hunter.ledger.races[*index].about;
+        race.attempted = Some(race.candidate.precise);
+        race.case.clone()
+    };
+    let mut cases = Vec::from_iter(due.iter().map(take));
+    let rules = Rules {
+        plan: scope.apply(hunter.runner.rules.plan.clone()),
+        ..hunter.runner.rules.clone()
+    };
+    let limit = after_stop.unwrap_or(std::time::Duration::MAX);
+    {
+        let _limit = after_stop.map(|_| hunter.runner.lower_limit(limit));
+        prove_as_seen(hunter, &rules, (&due, &mut cases), end)?;
     }
-
-    /// Tries to prove the candidates that are new or have become precise.
-    pub(super) fn prove_new(
-        &mut self,
-        subject: &Subject<'_>,
-        phase: &PhaseOne,
-        scope: Scope,
-        directs: bool,
-        end: ProofEnd,
-    ) {
-        let rules = Rules {
-            plan: scope.apply(subject.rules.plan.clone()),
-            ..subject.rules.clone()
-        };
+    // Beside code that the runtime cannot follow, only a directed run can prove a race.
+    let needs_meeting = directs || cases.iter().any(|case| !case.targets.unordered);
+    let is_open = |(_, case): &mut (usize, Case)| needs_meeting && case.shown.is_none() && case.settled.is_none();
+    let mut tried = Vec::from_iter(due.into_iter().zip(cases));
+    let open = Vec::from_iter(tried.extract_if(.., is_open).take(DIRECTED_PER_BATCH));
+    keep_proven(hunter, tried);
+    for (index, mut case) in open {
         let judge = Judge {
             rules: &rules,
-            ..subject.judge()
+            ..hunter.runner.judge()
         };
-        if let Err(error) = self.prove_with(subject, judge, phase, (directs, end), |judge, case| judge.prove(case)) {
-            subject.note_error(error);
+        match after_stop.map(|_| hunter.runner.lower_limit(limit)) {
+            _ if hunter.runner.must_stop() => {}
+            Some(_limit) => judge.prove_by_meeting(&mut case)?,
+            None => judge.prove(&mut case)?,
         }
+        keep_proven(hunter, [(index, case)]);
     }
-
-    /// With `directs`, a few candidates also get a directed run, which `prove` makes.
-    fn prove_with(
-        &mut self,
-        subject: &Subject<'_>,
-        judge: Judge<'_>,
-        phase: &PhaseOne,
-        (directs, end): (bool, ProofEnd),
-        prove: Prove,
-    ) -> Result<(), RunError> {
-        self.revision = phase.candidates.revision();
-        let unordered = phase
-            .candidates
-            .iter()
-            .filter(|c| !c.is_ordered && (c.precise || directs));
-        let mut new: Vec<Candidate> = unordered
-            .filter(|c| !subject.options.earlier.has(c) && self.attempts.insert((c.fingerprint(), c.precise)))
-            .cloned()
-            .collect();
-        subject.suppress(&mut new, &mut Vec::new(), phase);
-        new.sort_by_key(|c| !c.precise);
-        let mut cases: Vec<Case> = new.iter().map(|c| self.case(subject, c, phase)).collect();
-        let (stop, ends_early) = (subject.stopper(), end != ProofEnd::Whole);
-        if ends_early {
-            allocation::prove_unordered(judge, &mut cases, end, &stop)?;
-        }
-        allocation::prove_unordered(judge, &mut cases, ProofEnd::Whole, &stop)?;
-        let rest = match ends_early {
-            true => Scope::Beginning.apply(judge.rules.plan.clone()),
-            false => judge.rules.plan.clone(),
-        };
-        // A long test may know a race from its own beginning, whose finding this one replaces.
-        let has_channel = |(candidate, case): &(&Candidate, &mut Case)| {
-            candidate.channel.is_some() && case.shown.is_some() && (ends_early || !subject.is_known(candidate))
-        };
-        for (_, case) in new.iter().zip(&mut cases).filter(has_channel) {
-            if !stop() && !subject.options.is_enough(Verdict::Real) {
-                judge.test_sequence(case, &rest)?;
-            }
-        }
-        subject.report_proofs(&new, &cases, phase);
-        let open = |(_, case): &(&Candidate, &mut Case)| case.shown.is_none() && case.settled.is_none();
-        // Beside code that the runtime cannot follow, only a directed run can prove a race.
-        let needs_meeting = cases.iter().any(|case| !case.targets.unordered);
-        let tried = if directs || needs_meeting {
-            DIRECTED_PER_BATCH
-        } else {
-            0
-        };
-        for (candidate, case) in new.iter().zip(&mut cases).filter(open).take(tried) {
-            if !stop() {
-                prove(judge, case)?;
-                subject.report_proofs(std::slice::from_ref(candidate), std::slice::from_ref(case), phase);
-            }
-        }
-        self.keep_proven(subject, phase, &new, cases);
-        Ok(())
-    }
-
-    /// Tries to prove the pairs of a long test that a prebuilt library may order. They are many and few of them race, so their whole tries
-    /// wait for the test's share. Until then, each gets tries in the beginning, and all share two whole runs. `whole` is the cost of one.
-    pub(super) fn try_library_pairs(
-        &mut self,
-        subject: &Subject<'_>,
-        phase: &PhaseOne,
-        whole: Cost,
-    ) -> Result<(), RunError> {
-        let is_due =
-            |c: &&Candidate| subject.library_may_order(c) && !self.is_proven(c) && !subject.options.earlier.has(c);
-        let mut due = Vec::from_iter(phase.candidates.iter().filter(is_due).cloned());
-        subject.suppress(&mut due, &mut Vec::new(), phase);
-        let mut cases = Vec::from_iter(due.iter().map(|c| self.case(subject, c, phase)));
-        let account = Account::default();
-        let judge = Judge {
-            executor: subject.executor().charging(&account),
-            ..subject.judge()
-        };
-        let is_open = |case: &&mut Case| case.shown.is_none() && case.settled.is_none() && !subject.stop();
-        let tries = Effort::Quick.least_tries(due.len());
-        let alone = cases
-            .iter_mut()
-            .zip(&due)
-            .filter(|(_, candidate)| !candidate.is_ordered_library_free());
-        for case in alone.map(|(case, _)| case).filter(is_open) {
-            judge.prove_in_tries(case, tries, |plan| Scope::Beginning.apply(plan))?;
-            // If the start-up is most of a run, its beginning is no cheaper than the whole.
-            self.has_tried_library_pairs |= account.spent() / Cost::from(tries) < whole / 2;
-            if !self.has_tried_library_pairs && case.shown.is_none() {
-                break;
-            }
-        }
-        if let Some(Candidate { pair, .. }) = due.first().filter(|_| self.has_tried_library_pairs) {
-            // Two pairs have a run each, which is better aimed than one that they share.
-            let are_two = cases.iter_mut().filter(is_open).count() == 2;
-            for (index, witness) in [&pair.first, &pair.second].into_iter().enumerate() {
-                match Vec::from_iter(cases.iter_mut().filter(is_open)).as_mut_slice() {
-                    [] => {}
-                    [first, ..] if are_two && index == 0 => judge.prove_in_tries(first, 1, |plan| plan)?,
-                    [.., last] if are_two => judge.prove_in_tries(last, 1, |plan| plan)?,
-                    open => judge.prove_together(open, witness.access.thread)?,
-                }
-            }
-        }
-        subject.report_proofs(&due, &cases, phase);
-        self.keep_proven(subject, phase, &due, cases);
-        Ok(())
-    }
-
-    fn keep_proven(&mut self, subject: &Subject<'_>, phase: &PhaseOne, new: &[Candidate], cases: Vec<Case>) {
-        let proven = subject.shown_races(new.iter().zip(&cases), phase);
-        if !proven.is_empty()
-            && let Err(error) = subject.store.together(|| subject.save_shown(proven))
-        {
-            subject.note_error(error);
-        }
-        for (candidate, mut case) in new.iter().zip(cases) {
-            let is_spoilt = candidate.precise && case.shown.is_none() && case.seen.is_none() && !case.unseen.is_empty();
-            if is_spoilt && subject.baseline.entered_libraries().next().is_some() {
-                aim_at_meeting(&mut case, candidate);
-            }
-            if case.shown.is_some() || is_spoilt {
-                self.kept.insert(candidate.fingerprint(), (case, candidate.precise));
-            }
-        }
-    }
+    Ok(())
 }
 
-impl Subject<'_> {
-    /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the proof,
-    /// unless the session fails only on harm.
-    pub(super) fn explains(&self, allowance: Allowance) -> bool {
-        self.share.is_none() || !allowance.is_least() || self.options.fails_on > Verdict::Real
+/// Proves cases under the schedules that left them unordered, and tests whether one access of each waits for the other.
+fn prove_as_seen(
+    hunter: &Hunter<'_>,
+    rules: &Rules,
+    (races, cases): (&[usize], &mut [Case]),
+    end: ProofEnd,
+) -> Result<(), RunError> {
+    let judge = Judge {
+        rules,
+        ..hunter.runner.judge()
+    };
+    let (stop, ends_early) = (hunter.runner.stopper(), end != ProofEnd::Whole);
+    if ends_early {
+        allocation::prove_unordered(judge, cases, end, &stop)?;
     }
+    allocation::prove_unordered(judge, cases, ProofEnd::Whole, &stop)?;
+    let rest = match ends_early {
+        true => Scope::Beginning.apply(rules.plan.clone()),
+        false => rules.plan.clone(),
+    };
+    for (index, case) in races.iter().zip(cases) {
+        let candidate = &hunter.ledger.races[*index].about.candidate;
+        // A long test may know a race from its own beginning, whose finding this one replaces.
+        let is_new = ends_early || !hunter.proofs.is_known(candidate);
+        let has_channel = candidate.channel.is_some() && case.shown.is_some();
+        if has_channel && is_new && !stop() && !hunter.options.is_enough(Verdict::Real) {
+            judge.test_sequence(case, &rest)?;
+        }
+    }
+    Ok(())
+}
 
-    /// Hands the proven ones of these races to the session.
-    pub(super) fn report_proofs(&self, candidates: &[Candidate], cases: &[Case], phase: &PhaseOne) {
-        let mut names = Names::new(&phase.sites);
-        let real = candidates.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
-        self.found(real.map(|(candidate, case)| names.race(candidate, case)));
+/// Tries to prove the pairs of a long test that a prebuilt library may order. They are many and few of them race, so their whole tries
+/// wait for the test's share. Until then, each gets tries in the beginning, and all share two whole runs.
+pub(super) fn try_library_pairs(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
+    let (runner, first) = (&hunter.runner, &hunter.first.summary);
+    if runner.share.is_none() || runner.endless.is_some() || !first.is_long() {
+        return Ok(());
     }
+    let due = select(hunter, |race| {
+        library_may_order(hunter, &race.candidate) && race.case.shown.is_none()
+    });
+    let race = |index: &usize| &hunter.ledger.races[*index].about;
+    let mut cases = Vec::from_iter(due.iter().map(|index| race(index).case.clone()));
+    let (account, mut has_tried) = (Account::default(), false);
+    let judge = Judge {
+        executor: runner.executor().charging(&account),
+        ..runner.judge()
+    };
+    let is_open = |case: &&mut Case| case.shown.is_none() && case.settled.is_none() && !runner.must_stop();
+    let tries = Effort::Quick.least_tries(due.len());
+    let alone = (cases.iter_mut().zip(&due)).filter(|(_, index)| !race(index).candidate.is_ordered_library_free());
+    for case in alone.map(|(case, _)| case).filter(is_open) {
+        judge.prove_in_tries(case, tries, |plan| Scope::Beginning.apply(plan))?;
+        // If the start-up is most of a run, its beginning is no cheaper than the whole.
+        has_tried |= account.spent() / Cost::from(tries) < first.counts.detection_cost() / 2;
+        if !has_tried && case.shown.is_none() {
+            break;
+        }
+    }
+    if let Some(pair) = due
+        .first()
+        .filter(|_| has_tried)
+        .map(|index| &race(index).candidate.pair)
+    {
+        // Two pairs have a run each, which is better aimed than one that they share.
+        let are_two = cases.iter_mut().filter(is_open).count() == 2;
+        for (turn, witness) in [&pair.first, &pair.second].into_iter().enumerate() {
+            match Vec::from_iter(cases.iter_mut().filter(is_open)).as_mut_slice() {
+                [] => {}
+                [first, ..] if are_two && turn == 0 => judge.prove_in_tries(first, 1, |plan| plan)?,
+                [.., last] if are_two => judge.prove_in_tries(last, 1, |plan| plan)?,
+                open => judge.prove_together(open, witness.access.thread)?,
+            }
+        }
+    }
+    hunter.proofs.has_tried_library_pairs = has_tried;
+    keep_proven(hunter, due.into_iter().zip(cases));
+    Ok(())
+}
+
+/// Makes claims of the races that a run with stale reads has left unordered, and tries to prove them. Returns whether any is new.
+pub(super) fn prove_stale(hunter: &mut Hunter<'_>, detection: &Detection) -> Result<bool, RunError> {
+    fn proofs<'h>(hunter: &'h Hunter<'_>) -> WeakProofs<'h> {
+        WeakProofs {
+            judge: hunter.runner.judge(),
+            phase: &hunter.phase,
+        }
+    }
+    let before = hunter.ledger.races.len();
+    for candidate in proofs(hunter).races(detection) {
+        let (fingerprint, races) = (
+            candidate.fingerprint(),
+            hunter.ledger.races.iter().map(|claim| &claim.about),
+        );
+        let mut known = races
+            .clone()
+            .filter(|race| !race.is_predicted || race.case.shown.is_some());
+        if hunter.options.earlier.shown.contains_key(&fingerprint) || known.any(|race| race.fingerprint == fingerprint)
+        {
+            continue;
+        }
+        let case = match races.filter(|race| !race.is_predicted).count() < MAX_STALE_RACES {
+            true => proofs(hunter).prove(&candidate, detection)?,
+            false => Case::new(candidate.targets.clone()),
+        };
+        let index = hunter.ledger.add_race(Race::new(candidate, case, false));
+        publish::announce(hunter, [ClaimId::Race(index)]);
+    }
+    Ok(hunter.ledger.races.len() > before)
 }

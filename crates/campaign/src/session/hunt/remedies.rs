@@ -1,12 +1,13 @@
 //! Tests the advice for a finding, by enforcing it in further runs.
 
-use super::subject::Subject;
+use super::runner::Runner;
 use crate::findings::describe::Names;
-use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
+use crate::program::site_index::SiteIndex;
 use crate::prove::minimisation::Task;
 use deadheat_confirm::minimise::Showing;
 use deadheat_confirm::{Run, RunError};
+use deadheat_model::weak::MemoryModel;
 use deadheat_model::{MemoryOrder, ObjectId};
 use deadheat_report::finding::Frame;
 use deadheat_report::weak::Action;
@@ -20,62 +21,75 @@ const ORDERING_RUNS: [u32; 2] = [8, 160];
 /// How the compiler's flag of a local static variable is called.
 const STATIC_GUARD: &str = "guard variable";
 
-impl Subject<'_> {
-    /// Gives a finding the remedy that passes. `runs` is its allowance.
-    pub(super) fn find_remedy(&self, task: &mut Task<'_>, runs: u32, phase: &PhaseOne) {
-        if task.shown.plan.extension.weak.is_some() {
-            let found = self.strengthen(task, runs.clamp(ORDERING_RUNS[0], ORDERING_RUNS[1]), phase);
-            self.or_note(found);
-        } else if let Showing::Meets(pair) | Showing::MeetsAndEnds(pair, _) | Showing::Unordered(pair) = &task.showing
-            && runs / 4 >= LOCK_RUNS[0]
-            && !self.stage.stopped()
-        {
-            task.shown.lock_remedy =
-                self.or_note(self.judge().lock_remedy(pair, task.shown, LOCK_RUNS[1].min(runs / 4)));
-        }
+/// Gives a finding the remedy that passes. `runs` is its allowance.
+pub(super) fn find_remedy(
+    runner: &Runner<'_>,
+    (sites, model): (&SiteIndex, MemoryModel),
+    task: &mut Task<'_>,
+    runs: u32,
+) -> Result<(), RunError> {
+    if task.proof.plan.extension.weak.is_some() {
+        strengthen(
+            runner,
+            sites,
+            task,
+            (model, runs.clamp(ORDERING_RUNS[0], ORDERING_RUNS[1])),
+        )?;
+    } else if let Showing::Meets(pair) | Showing::MeetsAndEnds(pair, _) | Showing::Unordered(pair) = &task.showing
+        && runs / 4 >= LOCK_RUNS[0]
+        && !runner.stage.stopped()
+    {
+        task.proof.lock_remedy = runner
+            .judge()
+            .lock_remedy(pair, task.proof, LOCK_RUNS[1].min(runs / 4))?;
     }
+    Ok(())
+}
 
-    /// Finds the orderings that remove a finding: in the user's code, else in a dependency. Those of a standard library or of the compiler
-    /// are not theirs to change.
-    fn strengthen(&self, task: &mut Task<'_>, runs: u32, phase: &PhaseOne) -> Result<(), RunError> {
-        let (context, mut names) = (Context::of(&task.shown.run.records, 0), Names::new(&phase.sites));
-        let (mut described, shows) = (names.of(&context), |run: &Run| task.showing.by(run));
-        for is_in_reach in [Frame::of_user, |frame: &Frame| !frame.of_system()] {
-            let mut numbers = HashMap::new();
-            let mut statement = |operation: &AtomicOperation| {
-                let name = described.named(ObjectId {
-                    address: operation.address,
-                    generation: 0,
-                });
-                let is_guard = name.variable().is_some_and(|name| name.contains(STATIC_GUARD));
-                let mut keys = AtomicOperation::keys(&operation.stack).zip(1..);
-                let (key, frame) = keys.find_map(|(key, frames)| {
-                    let stack = described.stack(&operation.stack[..frames], true);
-                    Some((key, deadheat_report::weak::statement(&stack)?.clone()))
-                })?;
-                let next = NonZeroU64::MIN.saturating_add(numbers.len() as u64);
-                let number = *numbers
-                    .entry((frame.place(), Action::from(operation.action) as u8))
-                    .or_insert(next);
-                (is_in_reach(&frame) && !is_guard).then_some((number, key))
-            };
-            let search = (self.options.memory_model, runs);
-            let changes = self
-                .judge()
-                .strengthening((task.shown, &shows), search, &mut statement)?;
-            // A race lacks one release and one acquire. Further ones order it only through unrelated atomics that this test uses.
-            let is_race = matches!(
-                task.showing,
-                Showing::Meets(_) | Showing::MeetsAndEnds(..) | Showing::Unordered(_)
-            );
-            let synchronising = changes
-                .iter()
-                .filter(|(_, order)| *order != MemoryOrder::SequentiallyConsistent);
-            if !changes.is_empty() && (!is_race || synchronising.count() <= 2) {
-                task.shown.run.records.strengthening = changes;
-                break;
-            }
+/// Finds the orderings that remove a finding: in the user's code, else in a dependency. Those of a standard library or of the compiler
+/// are not theirs to change.
+fn strengthen(
+    runner: &Runner<'_>,
+    sites: &SiteIndex,
+    task: &mut Task<'_>,
+    search: (MemoryModel, u32),
+) -> Result<(), RunError> {
+    let (context, mut names) = (Context::of(&task.proof.run.records, 0), Names::new(sites));
+    let (mut described, shows) = (names.of(&context), |run: &Run| task.showing.by(run));
+    for is_in_reach in [Frame::of_user, |frame: &Frame| !frame.of_system()] {
+        let mut numbers = HashMap::new();
+        let mut statement = |operation: &AtomicOperation| {
+            let name = described.named(ObjectId {
+                address: operation.address,
+                generation: 0,
+            });
+            let is_guard = name.variable().is_some_and(|name| name.contains(STATIC_GUARD));
+            let mut keys = AtomicOperation::keys(&operation.stack).zip(1..);
+            let (key, frame) = keys.find_map(|(key, frames)| {
+                let stack = described.stack(&operation.stack[..frames], true);
+                Some((key, deadheat_report::weak::statement(&stack)?.clone()))
+            })?;
+            let next = NonZeroU64::MIN.saturating_add(numbers.len() as u64);
+            let number = *numbers
+                .entry((frame.place(), Action::from(operation.action) as u8))
+                .or_insert(next);
+            (is_in_reach(&frame) && !is_guard).then_some((number, key))
+        };
+        let changes = runner
+            .judge()
+            .strengthening((task.proof, &shows), search, &mut statement)?;
+        // A race lacks one release and one acquire. Further ones order it only through unrelated atomics that this test uses.
+        let is_race = matches!(
+            task.showing,
+            Showing::Meets(_) | Showing::MeetsAndEnds(..) | Showing::Unordered(_)
+        );
+        let synchronising = changes
+            .iter()
+            .filter(|(_, order)| *order != MemoryOrder::SequentiallyConsistent);
+        if !changes.is_empty() && (!is_race || synchronising.count() <= 2) {
+            task.proof.run.records.strengthening = changes;
+            break;
         }
-        Ok(())
     }
+    Ok(())
 }

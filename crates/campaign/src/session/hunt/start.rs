@@ -1,25 +1,26 @@
 //! Prepares one hunt, and hands its results to the session.
 
-use super::findings::Findings;
-use super::first_runs::{Basis, DEFAULT_TIMEOUT, FirstRuns};
-use super::hunter::Hunter;
-use super::search_runs::SearchRuns;
-use super::subject::{Deadlines, Log, Subject};
+use super::archive::{Archive, require_labels};
+use super::conclusion::Coverage;
+use super::hunter::{Hunter, Proofs, Searches};
+use super::ledger::{Acceptance, Ledger};
+use super::recipes;
+use super::runner::{DEFAULT_TIMEOUT, Deadlines, Runner};
 use crate::findings::concurrency;
 use crate::options::{Extent, Hunt, HuntError, Options, ablated};
 use crate::predict::detection::Detection;
+use crate::predict::phase_one::PhaseOne;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::progress::Progress;
 use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::Journal;
 use crate::session::collector::Collector;
 use crate::store::Store;
-use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::{Baseline, Host, Program, Stage, StageOptions};
+use deadheat_confirm::{Host, Program, Stage, StageOptions};
 use deadheat_model::Verdict;
 use deadheat_planner::ablation::VARIABLE;
-use deadheat_planner::{Cost, Purse, Settings};
-use deadheat_report::{Notice, Trouble};
+use deadheat_planner::{Cost, Effort, Planner, Purse, Reach, RunSummary, Scope, Settings, Traits};
+use deadheat_report::{Finding, Notice, Trouble};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Instant;
@@ -83,15 +84,14 @@ pub(in crate::session) fn hunt_one(
     let (options, unusable_suppressions) = options.with_suppressions_of(&program)?;
     let directory = options.store_directory(&program);
     if let Extent::Confirm(labels) = &options.extent {
-        super::stored::known(&Store::read(&directory)?, &input, labels)?;
+        require_labels(&Store::read(&directory)?, &input, labels)?;
     }
     let store = match options.store_is_locked {
         true => Store::join(&directory)?,
         false => Store::open(&directory)?,
     };
     // The scenario is no part of the input.
-    let scenario = options.scenario.iter().flat_map(|scenario| scenario.values.clone());
-    program.chosen.values.extend(scenario);
+    program.chosen.values.extend(options.scenario.iter().flatten().cloned());
     let (mut suite, no_codes) = (given.suite, EdgeCodes::default());
     let stage_options = StageOptions {
         host: suite.as_ref().map(|suite| suite.host.clone()),
@@ -99,77 +99,114 @@ pub(in crate::session) fn hunt_one(
     };
     let stage = Stage::new(program, stage_options)?;
     stage.serve_at_once();
-    let mut rules = rules(&options);
-    let first = suite.as_ref().and_then(|suite| suite.first.as_ref());
-    rules.plan.extension.third.has_harness_thread =
-        first.is_some_and(|first| first.plan.extension.third.has_harness_thread);
-    let subject = Subject {
-        options: &options,
-        collector,
+    let archive = Archive {
         store: &store,
         input: &input,
-        progress: Progress::new(options.quiet),
-        baseline: Baseline::assumed(stage.executor(), &Default::default()),
-        stage,
-        rules,
-        first_runs: FirstRuns::default(),
-        endless: None,
-        deadlines: Deadlines {
-            begun: suite.is_none().then_some(begun),
-            total: suite.as_ref().and_then(|suite| suite.deadline),
-            current: None,
-            is_in_suite: suite.is_some(),
+        options: &options,
+    };
+    let first = suite.as_mut().and_then(|suite| suite.first.take());
+    let mut hunter = new_hunter(archive, collector, stage, (given.journal, suite), &no_codes, begun);
+    hunter.runner.rules.plan.extension.third.has_harness_thread =
+        (first.as_ref()).is_some_and(|first| first.plan.extension.third.has_harness_thread);
+    let notes = &hunter.notes;
+    notes.extend(store.warnings.iter().cloned().map(Notice::Text));
+    notes.extend(unusable_suppressions);
+    let ablation = format!("{VARIABLE} has turned a part of the search off, so this hunt may miss bugs.");
+    notes.extend(ablated().map(|_| Notice::Text(ablation)));
+    notes.extend(hunter.runner.stage.isolation.limits().map(Notice::Text));
+    notes.extend((!build.debug).then_some(Notice::NoDebugInformation));
+    let (hunt, coverage) = match (&options.extent, options.effort) {
+        (Extent::Hunt, Effort::Quick) => recipes::quick(&mut hunter, first),
+        (Extent::Hunt, _) => recipes::hunt(&mut hunter, first),
+        (Extent::Beginning, _) => recipes::prove_beginning(&mut hunter, first),
+        (Extent::Lead(plan), _) => recipes::follow_lead(&mut hunter, plan),
+        (Extent::Detect, Effort::Quick) => recipes::detect(&mut hunter, Scope::Whole),
+        (Extent::Detect, _) => recipes::detect(&mut hunter, Scope::Probe),
+        (Extent::Confirm(labels), _) => recipes::confirm(&mut hunter, labels),
+        (Extent::Verify { schedule, max_steps }, _) => recipes::verify(&mut hunter, schedule, *max_steps),
+    }?;
+    Ok(hand_over(hunter, (hunt, &coverage), begun, given.footprints))
+}
+
+fn new_hunter<'a>(
+    archive: Archive<'a>,
+    collector: &'a Collector,
+    stage: Stage,
+    (journal, suite): (Journal, Option<InSuite<'a>>),
+    no_codes: &'a EdgeCodes<'a>,
+    begun: Instant,
+) -> Hunter<'a> {
+    let (options, is_in_suite) = (archive.options, suite.is_some());
+    let deadlines = Deadlines {
+        begun: (!is_in_suite).then_some(begun),
+        total: suite.as_ref().and_then(|suite| suite.deadline),
+        current: None,
+        is_in_suite,
+    };
+    let (share, codes, earlier_functions, known) = match suite {
+        Some(suite) => (suite.share, suite.codes, suite.earlier_functions, suite.known),
+        None => (None, no_codes, HashSet::new(), HashSet::new()),
+    };
+    let runner = Runner::new((options, collector), stage, deadlines, share);
+    let settings = settings(options, runner.rules.tries);
+    let mut ledger = Ledger::new(Acceptance {
+        suppressions: &options.suppressions,
+        has_baseline: options.baseline.is_some(),
+        fails_on: options.fails_on,
+    });
+    let is_harmful = |stored: &Finding| stored.verdict == Verdict::Harmful && !stored.accesses.is_empty();
+    let fails = |stored: &Finding| ledger.counts(stored) && options.suppressions.suppresses(stored).is_none();
+    ledger.has_stored_harm = archive
+        .findings()
+        .iter()
+        .any(|stored| is_harmful(stored) && fails(stored));
+    let mut phase = PhaseOne::after(options.earlier.clone());
+    phase.functions.clone_from(&options.functions);
+    let first = (Scope::Whole, &RunSummary::default());
+    Hunter {
+        searches: Searches {
+            planner: Planner::new(&settings, Reach::Candidates, Traits::default(), first, None),
+            late: None,
+            scope: Scope::Whole,
+            has_tried_beginning: false,
+            has_beginning: false,
+            is_done: false,
+            journal,
+            codes,
+            earlier_functions,
+            names_edges: is_in_suite,
+            examined: Default::default(),
+            examined_when_stale: Default::default(),
+            flagged: Default::default(),
+            roles: Default::default(),
         },
-        suppressed: Default::default(),
-        known: suite
-            .as_mut()
-            .map(|suite| std::mem::take(&mut suite.known))
-            .unwrap_or_default()
-            .into(),
-        shows_known: Default::default(),
-        share: suite.as_ref().and_then(|suite| suite.share),
-        log: Log::default(),
-    };
-    subject.note_all(store.warnings.iter().cloned().map(Notice::Text));
-    subject.note_all(unusable_suppressions);
-    subject.note_all(ablated().map(|_| {
-        Notice::Text(format!("{VARIABLE} has turned a part of the search off, so this hunt may miss bugs."))
-    }));
-    subject.note_all(subject.stage.isolation.limits().map(Notice::Text));
-    subject.note_all((!build.debug).then_some(Notice::NoDebugInformation));
-    let (first, share, runs) = match suite {
-        Some(suite) => {
-            let runs = SearchRuns::new(given.journal, suite.codes, Some(suite.earlier_functions));
-            (suite.first, suite.share, runs)
-        }
-        None => (None, None, SearchRuns::new(given.journal, &no_codes, None)),
-    };
-    let (findings, settings) = (
-        Findings::new(&options, subject.share.is_some()),
-        settings(&options, &subject.rules),
-    );
-    let mut hunter = Hunter::new(subject, findings, runs, settings, Purse::new(share));
-    hunter.run(first)?;
-    conclude(hunter, begun, given.footprints)
-}
-
-fn rules(options: &Options) -> Rules {
-    let mut rules = Rules::new(options.seed);
-    rules.switch = options.switch;
-    rules.plan.extension.second.max_steps = options.max_directed_steps;
-    rules.tries = options.tries.unwrap_or(rules.tries);
-    if let Some(runs) = options.runs {
-        (rules.tries, rules.early) = (runs.max(1), false);
+        proofs: Proofs {
+            known,
+            ..Proofs::default()
+        },
+        options,
+        settings,
+        depth: recipes::ONE_SCHEDULE,
+        collector,
+        archive,
+        progress: Progress::new(options.quiet),
+        notes: Default::default(),
+        runner,
+        first: Default::default(),
+        phase,
+        ledger,
+        ranking: Default::default(),
+        purse: Purse::new(share),
+        times: Default::default(),
     }
-    rules
 }
 
-fn settings(options: &Options, rules: &Rules) -> Settings {
+fn settings(options: &Options, tries: u32) -> Settings {
     Settings {
         effort: options.effort,
         seed: options.seed,
         switch: options.switch,
-        tries: rules.tries,
+        tries,
         has_fixed_tries: options.runs.is_some() || options.tries.is_some(),
         max_optional_runs: options.runs.into_iter().chain(options.walks).min(),
         memory_model: options.memory_model,
@@ -181,72 +218,77 @@ fn settings(options: &Options, rules: &Rules) -> Settings {
     }
 }
 
-fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> Result<(Hunt, Searched), HuntError> {
-    match hunter.subject.first_runs.basis {
-        Basis::Nothing if hunter.subject.interrupted() => return Err(HuntError::Interrupted),
-        Basis::Nothing => return Err(HuntError::Spent),
-        _ => hunter.subject.set_deadline(false),
-    }
-    let (search, explorer) = (hunter.outcome(), hunter.take_explorer());
+/// Adds the times to a hunt's report, and collects what it leaves for other hunts.
+fn hand_over(
+    hunter: Hunter<'_>,
+    (mut hunt, coverage): (Hunt, &Coverage),
+    begun: Instant,
+    footprints: &Footprints,
+) -> (Hunt, Searched) {
     let Hunter {
-        mut subject,
-        findings,
-        mut runs,
+        runner,
+        mut searches,
         times,
         purse,
-        first_finding,
+        archive,
         ..
     } = hunter;
-    let (concluding, failed_tries) = (Instant::now(), findings.races.failed_tries);
-    let (mut hunt, phase) = findings.conclude(&mut subject, &search)?;
+    let (stats, stage, input) = (&mut hunt.report.stats, &runner.stage, archive.input);
     if hunt
         .report
         .findings
         .iter()
-        .any(|found| found.verdict >= Verdict::Timing)
+        .any(|finding| finding.verdict >= Verdict::Timing)
     {
-        let proving = (times.proving + concluding.elapsed()).saturating_sub(failed_tries);
-        hunt.report.stats.proving_seconds = proving.as_secs_f64();
+        let proving = times.proving + coverage.ended.elapsed();
+        stats.proving_seconds = proving.saturating_sub(times.failed_tries).as_secs_f64();
     }
-    let (stats, stage, input) = (&mut hunt.report.stats, &subject.stage, subject.input);
     // A suite measures each of its tests by itself, also those that need no hunt.
-    if subject.options.measures_concurrency && !subject.deadlines.is_in_suite {
+    if archive.options.measures_concurrency && !runner.deadlines.is_in_suite {
         // The hunt's own budget may be used up.
-        stage.set_deadline(subject.deadlines.total);
-        let usual = &subject.rules.plan.extension;
+        stage.set_deadline(runner.deadlines.total);
+        let (sites, usual) = (&hunter.phase.sites, &runner.rules.plan.extension);
         stats.concurrency = Some(concurrency::measure(
             stage,
-            &phase.sites,
+            sites,
             usual.ending,
             usual.third.has_harness_thread,
         ));
     }
-    (stats.seconds, stats.search.schedules_reused) = (begun.elapsed().as_secs_f64(), runs.journal.recalled);
+    (stats.seconds, stats.search.schedules_reused) = (begun.elapsed().as_secs_f64(), searches.journal.recalled);
     (stats.detecting_seconds, stats.exploring_seconds) = (times.detecting.as_secs_f64(), times.random.as_secs_f64());
     stats.confirming_seconds = (stats.seconds - stats.detecting_seconds - times.baseline.as_secs_f64()).max(0.0);
-    if let Err(error) = subject
+    if let Err(error) = archive
         .store
         .save_hunt(input.program, input.hash(), stage.runs(), stats.seconds)
     {
         hunt.trouble.get_or_insert_with(|| Trouble::of(error));
     }
-    let was_cut = !search.progress.is_finished || stats.inconclusive > 0;
-    // After a failure, the next hunt must find it again.
-    runs.journal.explorer = explorer.filter(|(explorer, _)| explorer.progress().failed == 0);
+    let was_cut = !coverage.progress.is_finished || stats.inconclusive > 0;
+    // The exhaustive search that has come furthest is kept. After a failure, the next hunt must find that again.
+    let explorers = [searches.journal.explorer.take(), searches.planner.take_explorer()];
+    let furthest = explorers.into_iter().flatten().max_by_key(|(_, cost)| *cost);
+    let has_failed = hunter.ledger.has_proof() || stats.suppressed > 0;
+    searches.journal.explorer = furthest.filter(|(explorer, _)| explorer.progress().failed == 0 && !has_failed);
     // A hunt that continued this one would not see the other output again.
     let may_continue = stats.record.is_none_or(|record| record.has_checked_output);
-    let has_footprint = was_cut || subject.deadlines.is_in_suite && stage.runs() > 0;
-    let first = &subject.baseline.run.records;
+    let has_footprint = was_cut || runner.deadlines.is_in_suite && stage.runs() > 0;
+    let first = &runner.baseline.run.records;
     let searched = Searched {
         was_cut,
         is_empty: stage.runs() == 0,
-        functions: runs.journal.edges.values().map(|(code, _)| code.functions).collect(),
+        functions: searches
+            .journal
+            .edges
+            .values()
+            .map(|(code, _)| code.functions)
+            .collect(),
         spent: purse.spent(),
-        share: (purse.left().map(|left| left + purse.spent())).filter(|_| search.has_had_share || !was_cut),
+        share: (purse.left().map(|left| left + purse.spent())).filter(|_| coverage.has_had_share || !was_cut),
         footprint: has_footprint.then(|| footprints.of(stage)).flatten(),
-        journal: runs.journal.finish().filter(|_| may_continue),
+        journal: searches.journal.finish().filter(|_| may_continue),
         generated: (!first.generated.messages.is_empty()).then(|| first.clone()),
-        first_finding,
+        first_finding: hunter.proofs.first_finding,
     };
-    Ok((hunt, searched))
+    (hunt, searched)
 }

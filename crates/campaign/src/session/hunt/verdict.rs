@@ -1,20 +1,27 @@
-//! The figures of a hunt, and whether it is complete.
+//! The figures of a hunt, and whether it is complete. That follows from the claims and from the coverage of the searches.
 
-use super::accounting::Account;
-use super::results::Judged;
-use super::subject::Subject;
+use super::claim::{Excuse, Reported, State};
+use super::conclusion::Coverage;
+use super::hunter::Hunter;
+use super::notices;
+use super::searchable::{cannot_enumerate, disabled_searches, library_may_order};
+use super::side_effects::is_disturbed;
 use crate::findings::describe::Names;
-use crate::options::Extent;
-use crate::predict::phase_one::PhaseOne;
+use crate::findings::identity;
+use crate::options::Hunt;
+use crate::predict::earlier::HandedOn;
 use crate::program::context::Context;
-use deadheat_confirm::Outcome;
 use deadheat_confirm::candidate::Settled;
+use deadheat_confirm::sign::Sign;
+use deadheat_confirm::{Case, Outcome};
 use deadheat_model::Verdict;
+use deadheat_model::execution::Obstacle;
 use deadheat_planner::{Effort, Progress};
 use deadheat_report::completeness::{self, Search};
-use deadheat_report::finding::Finding;
+use deadheat_report::document::{self, Report};
+use deadheat_report::executions::{Executions, Shortfall};
 use deadheat_report::stats::{AtomicityCandidate, Stats};
-use deadheat_report::{Remaining, Stop};
+use deadheat_report::{Finding, Remaining, RunRecord, Stop, cause};
 
 /// An effort as reports name it.
 pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
@@ -26,164 +33,278 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
     }
 }
 
-impl Subject<'_> {
-    pub(super) fn stats(
-        &self,
-        judged: &Judged,
-        findings: &[Finding],
-        account: Account,
-        phase: &PhaseOne,
-        progress: &Progress,
-    ) -> Stats {
-        let Judged { cases, rings, .. } = judged;
-        let cases = || cases.iter().chain(&judged.suspects.cases);
-        let settled =
-            cases().filter(|c| c.settled.is_some()).count() + rings.iter().filter(|c| c.settled.is_some()).count();
-        let candidates = cases().count() + rings.len();
-        let done = settled == candidates && progress.is_finished && progress.is_quiet;
-        let is_confirmed = matches!(self.options.extent, Extent::Confirm(_)) && settled == candidates;
-        let hand_offs = cases().filter(|c| c.settled == Some(Settled::HandOff)).count();
-        let beside_libraries = (judged.candidates.iter().zip(&judged.cases))
-            .filter(|(candidate, case)| self.library_may_order(candidate) && case.settled.is_some() && case.hits == 0);
-        let stopped = match () {
-            () if self.interrupted() => Some(Stop::Interrupted),
-            () if self.trouble().is_some() => self.trouble().map(Stop::Trouble),
-            () if self.options.extent == Extent::Detect || done || is_confirmed || account.record.has_had_share => None,
-            () if self.has_enough() => Some(Stop::FailFast),
-            () if self.options.runs.is_some() => Some(Stop::Tries),
-            () => Some(Stop::Budget),
-        };
-        let [ended_by_budget, ended_by_runs] = [Stop::Budget, Stop::Tries].map(|stop| (stopped == Some(stop)).into());
-        let mut stats = Stats {
-            runs: self.stage.runs(),
-            schedules: phase.schedules,
-            candidates: candidates as u32,
-            causes: judged.causes as u32,
-            settled: settled as u32,
-            untried: cases().filter(|c| c.tries == 0 && c.settled.is_none()).count() as u32,
-            inconclusive: phase.inconclusive
-                + self.log.stopped_runs.get()
-                + cases().map(|c| c.inconclusive).sum::<u32>()
-                + rings.iter().map(|c| c.inconclusive).sum::<u32>(),
-            suppressed: self.suppressed.borrow_mut().count(),
-            stopped,
-            plain_seconds: self.baseline.native_elapsed.as_secs_f64(),
-            plain_runs: self.options.plain,
-            plain_failures: self.first_runs.native_failures,
-            first_failure: self.first_failure(),
-            harmless: self.harmless(progress, phase),
-            search: Search {
-                quiet_schedules: progress.quiet,
-                hand_offs: hand_offs as u32,
-                beside_libraries: beside_libraries.count() as u32,
-                weak_runs: progress.stale_runs,
-                stale_reads: progress.stale_reads,
-                edges: progress.edges.edges,
-                edges_reversed: progress.edges.reversed,
-                edges_forced: progress.edges.forced,
-                occurrences: progress.edges.occurrences,
-                occurrences_tested: progress.edges.occurrences_tested,
-                edges_in_runtime: progress.edges.in_runtime,
-                operations_skipped: progress.edges.operations_skipped,
-                ended_by_budget,
-                ended_by_runs,
-                ..Search::default()
-            },
-            ..Stats::default()
-        };
-        // `detect` and `confirm` do only a part of a hunt, so they give no verdict.
-        if self.options.extent == Extent::Hunt {
-            let mut remaining = self.remaining(&stats, judged, phase, progress);
-            remaining.extend(account.remaining);
-            let count = findings.iter().filter(|finding| finding.unproven.is_some()).count() as u32;
-            remaining.extend((count > 0).then_some(Remaining::UnprovenRaces { count }));
-            if !self.baseline.has_one_schedule() {
-                let is_proven = findings.iter().any(|finding| finding.verdict >= Verdict::Real);
-                let has_findings = stats.suppressed > 0
-                    || count > 0
-                    || findings.iter().any(|finding| finding.verdict > Verdict::Suspected);
-                let executions = self.executions(progress.executions.as_ref(), phase, has_findings);
-                let is_lacking = self.options.requires_exhaustive && !is_proven && executions.shortfall.is_some();
-                remaining.extend(is_lacking.then_some(Remaining::NotExhaustive { count: 1 }));
-                stats.executions = Some(executions);
-            }
-            stats.conclude(account.record, remaining);
-            stats.effort = Some(reported(self.options.effort));
-            stats.disabled = self.disabled_searches(phase);
-        }
-        stats
-    }
-
-    /// Why the hunt is incomplete; nothing if it is complete.
-    fn remaining(&self, stats: &Stats, judged: &Judged, phase: &PhaseOne, progress: &Progress) -> Vec<Remaining> {
-        let pairs = judged.cases.iter().chain(&judged.suspects.cases);
-        let pairs = pairs.filter(|case| case.settled.is_none() && case.shown.is_none());
-        let rings = judged
-            .rings
+/// The figures of a hunt. `is_done` says whether it has done all that its recipe asks for.
+pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn(&Stats) -> bool) -> Stats {
+    let (ledger, runner, progress) = (&hunter.ledger, &hunter.runner, &coverage.progress);
+    let races = || {
+        ledger
+            .races
             .iter()
-            .filter(|case| case.settled.is_none() && case.shown.is_none());
-        let untried = (pairs.count() + rings.count() + self.undecided_stalls(judged)) as u32;
-        let (quiet, untested) = (progress.is_quiet, progress.untested);
-        let is_cut = !progress.is_finished && !self.has_enough() && !self.interrupted() && self.trouble().is_none();
-        let is_enumerating =
-            self.options.effort == Effort::Exhaustive && progress.executions.is_some_and(|made| !made.is_finished);
-        let (has_executions_left, is_cut) = (is_cut && is_enumerating, is_cut && !is_enumerating);
-        let reasons = [
-            (has_executions_left, Remaining::Executions),
-            (untried > 0, Remaining::UntriedCandidates { count: untried }),
-            (
-                // An interrupt stops the runs under way too; a higher limit would not help them.
-                stats.inconclusive > 0 && !self.interrupted(),
-                Remaining::StoppedRuns {
-                    count: stats.inconclusive,
-                },
-            ),
-            (self.is_disturbed(), Remaining::SharedFiles),
-            (
-                self.baseline.is_bounded() && self.has_baseline(),
-                Remaining::BoundedRuns,
-            ),
-            (is_cut && quiet && progress.has_stale_reads_left, Remaining::StaleReads),
-            (is_cut && quiet && untested + untried == 0, Remaining::RandomSchedules),
-            (untested > 0, Remaining::UntestedEdges { count: untested }),
-            (!quiet, Remaining::NotQuiet { quiet: progress.quiet }),
-            (phase.limits.cut_detection(), Remaining::DetectionLimit),
-            (phase.limits.lost_control(), Remaining::UncontrolledExec),
-            (self.interrupted(), Remaining::Interrupted),
-            (self.has_enough(), Remaining::FailFast),
-            (self.trouble().is_some(), Remaining::Error),
-        ];
+            .filter(|claim| claim.is_listed())
+            .map(|claim| &claim.about)
+    };
+    let warnings = || ledger.warnings.iter().filter(|claim| claim.is_listed());
+    let cases = || (races().map(|race| &race.case)).chain(warnings().map(|claim| &claim.about.case));
+    let cycles = || (ledger.cycles.iter().filter(|claim| claim.is_listed())).map(|claim| &claim.about.case);
+    let count = |test: fn(&Case) -> bool| cases().filter(|case| test(case)).count() as u32;
+    let beside_libraries = races().filter(|race| {
+        library_may_order(hunter, &race.candidate) && race.case.settled.is_some() && race.case.hits == 0
+    });
+    let stopped_tries = (cases().map(|case| case.inconclusive)).chain(cycles().map(|case| case.inconclusive));
+    let (suppressed, rules) = ledger.suppressed();
+    hunter.notes.extend(rules);
+    let mut stats = Stats {
+        runs: runner.stage.runs(),
+        schedules: hunter.phase.schedules,
+        candidates: (cases().count() + cycles().count()) as u32,
+        causes: hunter.ranking.causes as u32,
+        settled: count(|case| case.settled.is_some()) + cycles().filter(|case| case.settled.is_some()).count() as u32,
+        untried: count(|case| case.tries == 0 && case.settled.is_none()),
+        inconclusive: hunter.phase.inconclusive + ledger.stopped_runs + stopped_tries.sum::<u32>(),
+        suppressed,
+        plain_seconds: runner.baseline.native_elapsed.as_secs_f64(),
+        plain_runs: hunter.options.plain,
+        plain_failures: hunter.first.native_failures,
+        first_failure: first_failure(hunter),
+        harmless: harmless(hunter, progress),
+        search: Search {
+            quiet_schedules: progress.quiet,
+            hand_offs: count(|case| case.settled == Some(Settled::HandOff)),
+            beside_libraries: beside_libraries.count() as u32,
+            weak_runs: progress.stale_runs,
+            stale_reads: progress.stale_reads,
+            edges: progress.edges.edges,
+            edges_reversed: progress.edges.reversed,
+            edges_forced: progress.edges.forced,
+            occurrences: progress.edges.occurrences,
+            occurrences_tested: progress.edges.occurrences_tested,
+            edges_in_runtime: progress.edges.in_runtime,
+            operations_skipped: progress.edges.operations_skipped,
+            ..Search::default()
+        },
+        ..Stats::default()
+    };
+    stats.stopped = match () {
+        () if runner.stage.interrupted() => Some(Stop::Interrupted),
+        () if hunter.notes.trouble().is_some() => hunter.notes.trouble().map(Stop::Trouble),
+        () if is_done(&stats) || coverage.has_had_share => None,
+        () if hunter.collector.has_enough() => Some(Stop::FailFast),
+        () if hunter.options.runs.is_some() => Some(Stop::Tries),
+        () => Some(Stop::Budget),
+    };
+    stats.search.ended_by_budget = (stats.stopped == Some(Stop::Budget)).into();
+    stats.search.ended_by_runs = (stats.stopped == Some(Stop::Tries)).into();
+    stats.suppressions.extend(&hunter.options.suppressions);
+    stats
+}
+
+/// Says whether the hunt is complete, and what is left if not.
+pub(super) fn give(hunter: &mut Hunter<'_>, coverage: &Coverage, findings: &[Finding], stats: &mut Stats) {
+    let earlier_unproven = hunter.ledger.close(findings);
+    let (runner, ledger) = (&hunter.runner, &hunter.ledger);
+    let (baseline, options) = (&runner.baseline, hunter.options);
+    let mut remaining = ledger.remaining();
+    let add = |reason: Remaining| reason.add_to(&mut remaining);
+    let gaps = gaps(hunter, &coverage.progress, stats, &ledger.remaining());
+    (gaps.into_iter().chain(earlier_unproven)).for_each(add);
+    if !baseline.has_one_schedule() {
+        let has_findings = stats.suppressed > 0
+            || (findings.iter()).any(|finding| finding.verdict > Verdict::Suspected || finding.unproven.is_some());
+        let executions = executions(hunter, coverage.progress.executions.as_ref(), has_findings);
+        let is_proven = findings.iter().any(|finding| finding.verdict >= Verdict::Real);
+        let is_lacking = options.requires_exhaustive && !is_proven && executions.shortfall.is_some();
+        remaining.extend(is_lacking.then_some(Remaining::NotExhaustive { count: 1 }));
+        stats.executions = Some(executions);
+    }
+    // An oracle has accepted the exit status of a run that ends with one.
+    let is_accepted = |outcome: &Outcome| matches!(outcome, Outcome::Exit(_)) && !options.oracle.is_empty();
+    let has_passed = baseline.fifo.contains(&Outcome::Exit(0)) || baseline.fifo.iter().all(is_accepted);
+    let record = RunRecord {
+        has_ended: hunter.phase.whole > 0,
+        has_passed: has_passed || ledger.passed.any || options.may_fail,
+        // A suite adds what it knows of these two.
+        has_all_threads: true,
+        has_same_libraries: true,
+        has_checked_output: notices::check_output(hunter),
+        has_had_share: coverage.has_had_share,
+    };
+    stats.conclude(record, remaining);
+    (stats.effort, stats.disabled) = (Some(reported(options.effort)), disabled_searches(hunter));
+}
+
+/// What the searches and the runs leave undone, beside what the claims do.
+fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Remaining]) -> Vec<Remaining> {
+    let (runner, limits) = (&hunter.runner, &hunter.phase.limits);
+    let (baseline, is_interrupted) = (&runner.baseline, runner.stage.interrupted());
+    let (has_enough, has_error) = (hunter.collector.has_enough(), hunter.notes.trouble().is_some());
+    let (quiet, untested) = (progress.is_quiet, progress.untested);
+    let is_cut = !progress.is_finished && !has_enough && !is_interrupted && !has_error;
+    let is_enumerating =
+        hunter.options.effort == Effort::Exhaustive && progress.executions.is_some_and(|made| !made.is_finished);
+    let (has_executions_left, is_cut) = (is_cut && is_enumerating, is_cut && !is_enumerating);
+    let has_untried = (of_claims.iter()).any(|left| matches!(left, Remaining::UntriedCandidates { .. }));
+    let has_random_left = is_cut && quiet && untested == 0 && !has_untried || hunter.ledger.has_ended_search_in_vain();
+    // A native run cannot be repeated, and neither can baseline runs that differ.
+    let wavers = baseline.fifo.contains(&Outcome::Exit(0)) && baseline.fifo.iter().any(|end| end.as_harm().is_some());
+    let fails_natively = baseline.fails_natively().is_some() && !baseline.is_bounded();
+    let has_unproven = (wavers || fails_natively) && !hunter.ledger.may_explain_native_failure();
+    let (count, quiet_schedules) = (stats.inconclusive, progress.quiet);
+    let reasons = [
+        (has_executions_left, Remaining::Executions),
+        // An interrupt stops the runs under way too; a higher limit would not help them.
+        (count > 0 && !is_interrupted, Remaining::StoppedRuns { count }),
+        (is_disturbed(hunter), Remaining::SharedFiles),
+        (baseline.is_bounded() && runner.has_baseline(), Remaining::BoundedRuns),
+        (is_cut && quiet && progress.has_stale_reads_left, Remaining::StaleReads),
+        (has_random_left, Remaining::RandomSchedules),
+        (untested > 0, Remaining::UntestedEdges { count: untested }),
+        (!quiet, Remaining::NotQuiet { quiet: quiet_schedules }),
+        (limits.cut_detection(), Remaining::DetectionLimit),
+        (limits.lost_control(), Remaining::UncontrolledExec),
+        (is_interrupted, Remaining::Interrupted),
+        (has_enough, Remaining::FailFast),
+        (has_error, Remaining::Error),
+        (has_unproven, Remaining::UnprovenFailures { count: 1 }),
+    ];
+    Vec::from_iter(
         reasons
             .into_iter()
-            .filter_map(|(applies, reason)| applies.then_some(reason))
-            .collect()
-    }
+            .filter_map(|(applies, reason)| applies.then_some(reason)),
+    )
+}
 
-    fn harmless(&self, progress: &Progress, phase: &PhaseOne) -> Vec<AtomicityCandidate> {
-        let context = Context::of(&self.baseline.run.records, 0);
-        let mut names = Names::new(&phase.sites);
-        let named = progress
-            .harmless_groups
-            .iter()
-            .filter(|_| self.baseline.always_fails().is_none())
-            .map(|(stack, tries)| AtomicityCandidate {
-                stack: names.of(&context).stack(stack, false),
-                tries: *tries,
-            });
-        named.collect()
+/// What the exhaustive search has covered.
+fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, has_findings: bool) -> Executions {
+    let (made, options) = (progress.copied().unwrap_or_default(), hunter.options);
+    let has_failed = has_findings || made.failed > 0 || hunter.runner.baseline.fails_natively().is_some();
+    let shortfall = match made.obstacle {
+        _ if has_failed => Some(Shortfall::Failure),
+        _ if progress.is_none() => Some(cannot_enumerate(hunter).unwrap_or(Shortfall::NotTried)),
+        Some(Obstacle::TooLong) => Some(Shortfall::TooLong),
+        Some(Obstacle::External) => Some(Shortfall::External),
+        Some(Obstacle::UnseenCode) => Some(Shortfall::UnseenCode),
+        Some(Obstacle::Unmodelled | Obstacle::UnlistedCall(_)) => Some(Shortfall::Unmodelled),
+        Some(Obstacle::MixedSizes) => Some(Shortfall::MixedSizes),
+        Some(Obstacle::Loop) => Some(Shortfall::Loop),
+        None if hunter.phase.limits.hides_order() => Some(Shortfall::UnseenCode),
+        None if made.diverged > 0 => Some(Shortfall::Diverged),
+        None => (!made.is_finished).then_some(Shortfall::Unfinished),
+    };
+    let is_covered = matches!(shortfall, Some(Shortfall::Unfinished | Shortfall::Diverged));
+    Executions {
+        count: made.executions,
+        estimate: made.estimate,
+        memory_model: options.memory_model.into(),
+        max_spurious: options.max_spurious,
+        spin_loops: made.spin_loops,
+        has_long_timeouts: made.reached.long_timeout,
+        limits_stale_reads: made.reached.stale_rounds,
+        preemptions: made.preemptions.filter(|_| is_covered),
+        diverged: made.diverged,
+        shortfall,
+        was_asked_for: options.effort == Effort::Exhaustive || options.requires_exhaustive,
+        searches: 1,
+        shards: options.shard.map_or(1, |shard| shard.count),
     }
+}
 
-    /// The first run that ended badly, whatever other schedules lead to.
-    fn first_failure(&self) -> Option<u64> {
-        // An exit status that all ordinary runs have may be the one that is meant.
-        let always = self
-            .baseline
-            .always_fails()
-            .filter(|end| !matches!(end, Outcome::Exit(_)));
-        self.stage.ends.first(|end| match end {
-            Outcome::Deadlock => true,
-            Outcome::Hang => self.stage.hangs_for_good(),
-            _ => self.baseline.harm(end).is_some() || always.is_some_and(|bad| bad.alike(end)),
-        })
+fn harmless(hunter: &Hunter<'_>, progress: &Progress) -> Vec<AtomicityCandidate> {
+    let baseline = &hunter.runner.baseline;
+    let (context, mut names) = (Context::of(&baseline.run.records, 0), Names::new(&hunter.phase.sites));
+    let groups = progress
+        .harmless_groups
+        .iter()
+        .filter(|_| baseline.always_fails().is_none());
+    let named = groups.map(|(stack, tries)| AtomicityCandidate {
+        stack: names.of(&context).stack(stack, false),
+        tries: *tries,
+    });
+    named.collect()
+}
+
+/// The number of the first run that failed, whatever other schedules lead to.
+fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
+    let baseline = &hunter.runner.baseline;
+    // An exit status that all baseline runs have may be the one that is meant.
+    let always = baseline.always_fails().filter(|end| !matches!(end, Outcome::Exit(_)));
+    let failures = hunter
+        .ledger
+        .signs
+        .iter()
+        .filter(|claim| match claim.about.sighting.sign {
+            Sign::Failure(..) | Sign::FreedAccesses(_) => true,
+            Sign::Stall(..) => claim.about.failure.is_some() && claim.about.reported == Reported::Failure,
+            _ => false,
+        });
+    let failures = failures.filter(
+        |claim| match claim.about.example().map(|example| Outcome::of(&example.run)) {
+            Some(Outcome::Deadlock) => true,
+            Some(Outcome::Hang) => matches!(claim.state(), State::Proven | State::CausedBy(_)),
+            Some(end) => baseline.harm(&end).is_some() || always.is_some_and(|always| always.alike(&end)),
+            None => false,
+        },
+    );
+    failures.map(|claim| claim.about.sighting.first_run.max(1)).min()
+}
+
+/// The result of a hunt. `is_assigned` says which candidates later inputs need not try alone again.
+pub(super) fn result(
+    hunter: &mut Hunter<'_>,
+    progress: &Progress,
+    (findings, mut stats): (Vec<Finding>, Stats),
+    is_assigned: impl Fn(&Case) -> bool,
+) -> Hunt {
+    let (archive, ledger, input) = (hunter.archive, &hunter.ledger, hunter.archive.input);
+    if stats.inconclusive > 0 || !stats.remaining.is_empty() {
+        notices::add_stopped_run(hunter);
+    }
+    // One schedule does not show that a bug is fixed.
+    let is_checked = stats.complete.get() && hunter.depth.varies_schedules;
+    stats.commands.push((identity::command(input), is_checked));
+    // Under another input, the same statements of a library or a helper may be another bug.
+    let shared =
+        (findings.iter()).filter(|finding| finding.verdict > Verdict::Suspected && finding.is_in_shared_code());
+    let is_shared =
+        |fingerprint: &str| (shared.clone()).any(|finding| cause::same_family(&finding.fingerprint, fingerprint));
+    let races = ledger
+        .races
+        .iter()
+        .filter(|claim| claim.is_listed() || claim.state() == State::Unproven);
+    let assigned =
+        (races.map(|claim| &claim.about)).filter(|race| is_assigned(&race.case) && !is_shared(&race.fingerprint));
+    let left_out = (ledger.races.iter()).filter(|claim| claim.state() == State::Excused(Excuse::OtherInput));
+    let handed_on = HandedOn {
+        input: input.hash(),
+        threads: hunter.runner.baseline.run.records.started_threads(),
+        new_labels: archive.store.new_labels.take(),
+        sites: hunter.phase.sites.clone(),
+        assigned: assigned
+            .map(|race| (race.fingerprint.clone(), race.candidate.precise))
+            .collect(),
+        barren: progress.quiet,
+        places: progress.places.clone(),
+        left_out: left_out.map(|claim| claim.about.fingerprint.clone()).collect(),
+    };
+    let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let mut report = Report {
+        version: document::VERSION,
+        tests: Vec::new(),
+        program: document::Program {
+            file: lossy(&input.file),
+            args: input.args.iter().map(|argument| lossy(argument)).collect(),
+            hash: format!("{:016x}", input.program),
+        },
+        findings,
+        stats,
+        notices: hunter.notes.notices.take(),
+    };
+    report.sort();
+    hunter.progress.finish();
+    Hunt {
+        report,
+        interrupted: hunter.runner.stage.interrupted(),
+        trouble: hunter.notes.trouble.take(),
+        store: archive.store.directory().map(Into::into),
+        handed_on,
     }
 }

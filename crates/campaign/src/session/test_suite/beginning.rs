@@ -1,21 +1,20 @@
 //! Proves the races at the beginning of a long test, before its first run is made to the end.
 
 use super::first_run::Common;
-use crate::options::{Hunt, Options};
+use crate::options::{Extent, Hunt, Options};
 use crate::predict::detection::Detection;
 use crate::search::edge_codes::EdgeCodes;
 use crate::session::hunt::{Given, InSuite, hunt_one};
 use crate::suite::test_case::Test;
 use deadheat_model::Verdict;
 use deadheat_planner::Effort;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// A hunt that only proves what the `probe` has shown, if it has a finding. That is announced and stored at once.
 pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: Detection) -> Option<Hunt> {
-    // A test's budget does not limit its proofs.
     let options = Options {
+        extent: Extent::Beginning,
         effort: Effort::Normal,
-        budget: Some(Duration::ZERO),
         runs: None,
         requires_exhaustive: false,
         measures_concurrency: false,

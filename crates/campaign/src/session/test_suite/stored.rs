@@ -43,6 +43,7 @@ pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
     }
     let mut report = report_of(tests, directory, coverage);
     add_notices(&mut report, outdated.into_iter().chain(notices));
+    store.put_reported_first(&mut findings)?;
     report.findings = merge::united(findings);
     report.findings.iter_mut().for_each(name_tests);
     report.sort();

@@ -15,6 +15,8 @@ pub struct StepFacts {
     pub locks: Vec<Held>,
     /// The start of its task's heap block.
     pub task: Option<u64>,
+    /// A signal has ended its wait, and the call has failed with `EINTR`.
+    pub is_interrupted: bool,
 }
 
 /// What is known about all steps.
@@ -27,6 +29,11 @@ pub struct StepDetails {
 }
 
 impl StepDetails {
+    /// Whether a signal has made the call of this step fail.
+    pub fn is_interrupted(&self, step: usize) -> bool {
+        self.steps.get(&step).is_some_and(|facts| facts.is_interrupted)
+    }
+
     pub(super) fn add(&mut self, details: Vec<(u32, StepDetail)>) {
         for (index, detail) in details {
             let facts = self.steps.entry(index as usize).or_default();
@@ -35,6 +42,7 @@ impl StepDetails {
                 StepDetail::After(value) => facts.after = Some(value),
                 StepDetail::Holds(locks) => facts.locks = locks,
                 StepDetail::Task(start) => facts.task = Some(start),
+                StepDetail::Interrupted => facts.is_interrupted = true,
             }
         }
     }

@@ -5,7 +5,7 @@
 
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
-use crate::verdict::candidate::BadRun;
+use crate::verdict::failure::ProvenFailure;
 use crate::verdict::judge::Judge;
 use deadheat_model::SiteId;
 use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
@@ -35,9 +35,12 @@ impl Judge<'_> {
             .list_freed_accesses(&self.scheduled(schedule, Targets::default()))
     }
 
-    /// Proves the first of the listed uses that depends on the schedule. Those that the baseline's schedule shows too go to
-    /// [`Stage::freed_uses`](crate::Stage::freed_uses).
-    pub fn prove_freed_accesses(&self, schedule: &Scheduling, listing: &Run) -> Result<Option<BadRun>, RunError> {
+    /// Proves the first of the listed uses that depends on the schedule. Those that the default schedule shows too go to the log.
+    pub fn prove_freed_accesses(
+        &self,
+        schedule: &Scheduling,
+        listing: &Run,
+    ) -> Result<Option<ProvenFailure>, RunError> {
         let accesses = listing.records.freed_uses.iter().filter_map(|used| used.access);
         let mut sites: Vec<SiteId> = accesses.map(|access| access.site).collect();
         sites.sort_unstable();
@@ -53,7 +56,7 @@ impl Judge<'_> {
         let run = self.executor.run(&plan)?;
         if run.records.freed_uses.is_empty() {
             // A run from a checkpoint misses the uses before the first thread is created.
-            self.executor.learn_ordinary_uses(&plan)?;
+            self.executor.learn_baseline_uses(&plan)?;
             return Ok(None);
         }
         let (plan, run) = self.with_end(plan, run)?;

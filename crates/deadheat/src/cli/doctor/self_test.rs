@@ -34,7 +34,7 @@ pub(super) fn in_place(directory: &Path) -> Result<String, String> {
     program.directory = directory.into();
     let stage = Stage::new(program, StageOptions::default()).map_err(|error| error.to_string())?;
     stage.serve_at_once();
-    Baseline::take(stage.executor(), 1).map_err(|error| error.to_string())?;
+    Baseline::take(stage.executor(), 1, false).map_err(|error| error.to_string())?;
     match in_place::obstacle().or((stage.made_in_place() == 0).then_some("a worker could not make the run")) {
         Some(why) => Err(format!(
             "{why}, so each run is forked, and short runs take several times as long"

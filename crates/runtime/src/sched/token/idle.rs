@@ -3,7 +3,7 @@
 use crate::os::inside::{self, Reach};
 use crate::os::{clock, descriptors, ending, peer, signals, timers};
 use crate::sched::state::Scheduler;
-use crate::sched::{stall, stuck};
+use crate::sched::{runaway, stall, stuck};
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, table};
 use deadheat_model::cost::Counts;
@@ -81,6 +81,9 @@ impl Scheduler {
             crate::base::report::heartbeat(step);
             stuck::snapshot();
             self.next_snapshot.set(step.saturating_mul(2));
+            if let Some(operations) = runaway::look().filter(|_| self.is_closed()) {
+                stuck::hang(operations);
+            }
         }
         if step >= self.next_hurry.get() {
             self.next_hurry.set(step + super::HEARTBEAT_STEPS);

@@ -1,0 +1,93 @@
+//! The failure that every baseline run has. Its schedule causes it if another one passes. Otherwise it may be the program's own crash.
+
+use super::claim::{Excuse, Reported, State};
+use super::failures::with_minimiser;
+use super::hunter::Hunter;
+use crate::findings::bad_end;
+use crate::findings::describe::Names;
+use crate::prove::minimisation;
+use deadheat_confirm::failure::happened;
+use deadheat_confirm::log::{Example, Staleness};
+use deadheat_confirm::sign::{Sign, signs};
+use deadheat_confirm::{Outcome, ProvenFailure, RunError, freed_use};
+use deadheat_report::notice::BaselineNotice;
+use deadheat_report::{Notice, Trouble};
+
+/// Decides that failure, after the search has made `other_runs` random schedules. It is the program's own crash only if the native run
+/// has it too. A notice reports an exit status that no schedule avoids.
+pub(super) fn decide(hunter: &mut Hunter<'_>, other_runs: u32) -> Result<(), RunError> {
+    let (runner, baseline) = (&hunter.runner, &hunter.runner.baseline);
+    let (plan, run) = (&baseline.fifo_plan, &baseline.run);
+    let sign = signs(plan, run).into_iter().find(|sign| sign.end().is_some());
+    let index = sign.and_then(|sign: Sign| hunter.ledger.position(&sign));
+    let Some((outcome, index)) = baseline.always_fails().zip(index) else {
+        return Ok(());
+    };
+    let example = Example {
+        plan: plan.clone(),
+        run: run.clone(),
+    };
+    let cause = hunter.ledger.cause_of(index, &example, Staleness::None);
+    let (ledger, is_status) = (&mut hunter.ledger, matches!(outcome, Outcome::Exit(_)));
+    let claim = &mut ledger.signs[index];
+    claim.decided = Some(cause.map_or(State::Excused(Excuse::InBaselineRuns), State::CausedBy));
+    let repeated = claim.about.failure.take();
+    // A program that serves is asked to end when its client has.
+    let was_asked_for = runner.stage.has_client() && outcome.was_asked_for();
+    let is_plain_status = is_status && ledger.passing_proof.is_none();
+    if cause.is_some() || was_asked_for || is_plain_status || freed_use::waits_in_freed_block(&run.records) {
+        return Ok(());
+    }
+    let failure = match repeated {
+        None => happened(runner.executor(), plan, run)?.and_then(ProvenFailure::of),
+        repeated => repeated,
+    };
+    let Some(mut failure) = failure else {
+        let harm = outcome.as_harm().filter(|_| runner.must_stop() && !is_status);
+        let trouble = harm.map(|harm| Trouble::BaselineFailureNotExamined { detail: harm.detail });
+        trouble
+            .into_iter()
+            .for_each(|trouble| hunter.notes.add_trouble(trouble));
+        return Ok(());
+    };
+    let crash = bad_end::crash(&mut Names::new(&hunter.phase.sites), &failure);
+    if bad_end::is_laid(&crash, &hunter.archive.findings()) {
+        return Ok(());
+    }
+    let harm = failure.harm.clone();
+    let reported = match hunter.ledger.passing_proof.as_ref() {
+        None => {
+            let natively = baseline.native.alike(&failure.outcome);
+            hunter.notes.add(BaselineNotice::AllFail {
+                harm,
+                other_runs,
+                natively,
+            });
+            natively.then_some(Reported::Crash)
+        }
+        Some(passing) => {
+            let averted = match failure.proof.story {
+                Some(_) => None,
+                None => with_minimiser(hunter, |minimiser| {
+                    minimisation::averted(minimiser, &mut failure, passing)
+                })?,
+            };
+            if runner.stage.stopped() {
+                hunter.notes.add_once(Notice::MinimisationCut);
+            }
+            let passing = hunter.archive.execution(averted.as_ref().unwrap_or(passing));
+            let token = hunter.archive.token(&passing.plan, passing.schedule_hash);
+            let command = hunter.archive.input.command();
+            hunter
+                .notes
+                .add(BaselineNotice::OtherSchedulePasses { harm, token, command });
+            Some(Reported::Failure)
+        }
+    };
+    if let Some(reported) = reported {
+        let claim = &mut hunter.ledger.signs[index];
+        claim.explained = Some((failure.proof.hash(), true));
+        (claim.decided, claim.about.failure, claim.about.reported) = (Some(State::Proven), Some(failure), reported);
+    }
+    Ok(())
+}

@@ -1,0 +1,224 @@
+//! Ranks the predicted races, lock cycles and warnings, and makes their directed runs.
+
+use super::claim::Race;
+use super::hunter::Hunter;
+use super::predictions::{add_cycles, add_races, add_warnings, new_case};
+use super::publish;
+use super::ranking::{Group, Ranking};
+use super::searchable::library_may_order;
+use deadheat_confirm::candidate::{Rules, Settled};
+use deadheat_confirm::deadlock::CycleCase;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::{Account, Case, RunError};
+use deadheat_planner::{Allowance, Batch, Item, Observation, RunEnd};
+use std::time::Instant;
+
+/// Ranks the claims again if the predictions have changed. The races that a hand-off orders take part if there is an allowance for
+/// them. `proven` is the allowance of the runs that explain a race.
+pub(super) fn rank(hunter: &mut Hunter<'_>, hand_offs: Option<Allowance>, has_warnings: bool, proven: Allowance) {
+    let (phase, has_hand_offs) = (&hunter.phase, hand_offs.is_some());
+    let (races, cycles) = (phase.candidates.revision(), phase.cycle_revision);
+    let revision = (races, cycles, has_hand_offs, has_warnings, proven.is_least());
+    if std::mem::replace(&mut hunter.proofs.ranked, revision) == revision {
+        return;
+    }
+    add_races(hunter, has_hand_offs);
+    add_cycles(hunter, has_hand_offs);
+    if has_warnings {
+        add_warnings(hunter);
+    }
+    let (options, ledger) = (hunter.options, &hunter.ledger);
+    let is_due = |race: &Race| has_hand_offs || !race.candidate.is_ordered;
+    let known = (&*options.earlier, &*hunter.phase.sites);
+    let mut ranking = Ranking::new(ledger, known, options.runs.is_some(), is_due);
+    let race = |index: &usize| &ledger.races[*index].about;
+    let ordered = ranking.races.iter().filter(|index| race(index).candidate.is_ordered);
+    let runs = ordered.count() * hunter.runner.rules.tries as usize;
+    if !hand_offs.is_some_and(|allowance| allowance.affords(runs)) {
+        ranking.leave_out_hand_offs(ledger);
+    }
+    ranking.watch_tried(ledger);
+    // An attempt that fails is no proof. Where two runs for each candidate would cost more than a suite's price, the share pays.
+    let are_tries_free = hunter.runner.share.is_none() || !proven.is_least();
+    let had_tries = |race: &Race| hunter.proofs.has_tried_library_pairs && library_may_order(hunter, &race.candidate);
+    let is_urgent = |race: &Race| race.candidate.precise || are_tries_free && race.is_of_first_run && !had_tries(race);
+    ranking.urgent = (ranking.races.iter().copied().filter(|index| is_urgent(race(index)))).collect();
+
+    for &index in &ranking.races {
+        // The baseline runs may have come since the case was made.
+        let Race { candidate, case, .. } = &hunter.ledger.races[index].about;
+        let renewed = (case.tries == 0 && case.unseen.is_empty()).then(|| new_case(hunter, candidate));
+        let case = &mut hunter.ledger.races[index].about.case;
+        renewed.into_iter().for_each(|renewed| *case = renewed);
+        case.suspicious = ranking.suspicious.clone();
+    }
+    let warnings = hunter.ledger.warnings.iter_mut();
+    warnings.for_each(|claim| claim.about.case.suspicious = ranking.suspicious.clone());
+    hunter.ranking = ranking;
+    resolve_known(hunter);
+    let per_object = match hunter.explains_races(proven) {
+        true => proven.races_per_object(),
+        false => 0,
+    };
+    for index in hunter.ranking.surplus(&hunter.ledger, per_object) {
+        hunter.ledger.races[index].about.case.settled = Some(Settled::Proven);
+    }
+}
+
+/// Resolves the proven races that another test has explained. They get no further tries and no short trace.
+fn resolve_known(hunter: &mut Hunter<'_>) {
+    for &index in &hunter.ranking.races {
+        let Race { candidate, case, .. } = &mut hunter.ledger.races[index].about;
+        if case.shown.is_some() && case.harm.is_none() && hunter.proofs.is_known(candidate) {
+            case.settled = Some(Settled::Proven);
+        }
+    }
+    let ranked = hunter.ranking.races.iter();
+    (hunter.progress).known(ranked.map(|index| &hunter.ledger.races[*index].about.case));
+}
+
+/// Tells each pair that a prebuilt library may order which proven race it [may follow from](Case::may_follow). One on its object is
+/// preferred.
+fn link_to_proven(hunter: &mut Hunter<'_>) {
+    let (ranking, race) = (&hunter.ranking, |index: usize| &hunter.ledger.races[index].about);
+    let proven = Vec::from_iter(ranking.races.iter().copied().filter(|index| race(*index).case.met > 0));
+    let is_due =
+        |index: &usize| hunter.phase.sites.unordered_proves() && library_may_order(hunter, &race(*index).candidate);
+    let link = |index: usize| {
+        let other = proven
+            .iter()
+            .min_by_key(|other| !ranking.have_same_object(**other, index));
+        (index, other.map(|other| race(*other).case.targets.clone()))
+    };
+    for (index, targets) in Vec::from_iter(ranking.races.iter().copied().filter(is_due).map(link)) {
+        hunter.ledger.races[index].about.case.may_follow = targets;
+    }
+}
+
+/// Copies of the cases of a group, while a worker has them.
+enum Cases {
+    Cycle(Box<CycleCase>),
+    Pairs(Vec<Case>),
+}
+
+impl Cases {
+    fn of(hunter: &Hunter<'_>, group: &Group) -> Cases {
+        let ledger = &hunter.ledger;
+        match group {
+            Group::Cycle(index) => Cases::Cycle(ledger.cycles[*index].about.case.clone().into()),
+            Group::Races(members) => Cases::Pairs(
+                members
+                    .iter()
+                    .map(|index| ledger.races[*index].about.case.clone())
+                    .collect(),
+            ),
+            Group::Warnings(members) => Cases::Pairs(
+                members
+                    .iter()
+                    .map(|index| ledger.warnings[*index].about.case.clone())
+                    .collect(),
+            ),
+        }
+    }
+
+    fn put_back(self, hunter: &mut Hunter<'_>, group: &Group) {
+        let ledger = &mut hunter.ledger;
+        match (group, self) {
+            (Group::Cycle(index), Cases::Cycle(case)) => ledger.cycles[*index].about.case = *case,
+            (Group::Races(members), Cases::Pairs(cases)) => {
+                (members.iter().zip(cases)).for_each(|(index, case)| ledger.races[*index].about.case = case)
+            }
+            (Group::Warnings(members), Cases::Pairs(cases)) => {
+                (members.iter().zip(cases)).for_each(|(index, case)| ledger.warnings[*index].about.case = case)
+            }
+            _ => {}
+        }
+    }
+
+    fn has_proof(&self) -> bool {
+        match self {
+            Cases::Cycle(case) => case.shown.is_some(),
+            Cases::Pairs(cases) => cases.iter().any(|case| case.shown.is_some()),
+        }
+    }
+
+    /// Makes directed runs until the cases have had `until` tries.
+    fn advance(&mut self, judge: Judge<'_>, until: u32, stop: &dyn Fn() -> bool) -> Result<(), RunError> {
+        // The limit may have fallen since the last round.
+        let resolved = |tries: u32| (tries >= judge.rules.tries).then_some(Settled::Tried);
+        match self {
+            Cases::Cycle(case) => {
+                judge.advance_cycle(case, until, stop)?;
+                case.settled = case.settled.or(resolved(case.tries));
+            }
+            Cases::Pairs(cases) => {
+                match cases.as_mut_slice() {
+                    [case] => judge.advance(case, until, stop)?,
+                    several => judge.advance_together(&mut Vec::from_iter(several), until, stop)?,
+                }
+                (cases.iter_mut()).for_each(|case| case.settled = case.settled.or(resolved(case.tries)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Makes the directed runs of a batch, and stores what they showed. Returns their costs, unless the hunt must stop.
+pub(super) fn direct(hunter: &mut Hunter<'_>, batch: &Batch) -> Vec<Observation> {
+    link_to_proven(hunter);
+    let (open, judge) = (hunter.ranking.open_groups(&hunter.ledger), hunter.runner.judge());
+    let is_known = |index: &usize| hunter.proofs.is_known(&hunter.ledger.races[*index].about.candidate);
+    let job = |item: &Item| {
+        let Item::Try { group, until, tries } = *item else {
+            return None;
+        };
+        let group = open.get(group)?;
+        // Another test has looked for the failures of these races, so their proof is all that is needed.
+        let is_explained = matches!(group, Group::Races(members) if members.iter().all(is_known));
+        let rules = Rules {
+            tries: tries.max,
+            tries_if_proven: if is_explained { 0 } else { tries.if_proven },
+            both_orders: tries.both_orders && !is_explained,
+            ..judge.rules.clone()
+        };
+        Some((group, Cases::of(hunter, group), until, rules))
+    };
+    let (jobs, stop) = (batch.items.iter().filter_map(job).collect(), hunter.runner.stopper());
+    let done = (judge.executor).map(
+        hunter.options.jobs,
+        jobs,
+        &stop,
+        |executor, (group, mut cases, until, rules)| {
+            let (account, begun) = (Account::with_limit(batch.limit), Instant::now());
+            let judge = Judge {
+                executor: executor.charging(&account),
+                rules: &rules,
+                ..judge
+            };
+            let result = cases.advance(judge, until, &stop);
+            (group, cases, result, account.spent(), begun.elapsed())
+        },
+    );
+    drop(stop);
+    let mut results = Vec::new();
+    for (group, cases, result, cost, time) in done {
+        let has_proof = batch.is_proof && cases.has_proof();
+        if batch.is_proof && !has_proof {
+            hunter.times.failed_tries += time;
+        }
+        cases.put_back(hunter, group);
+        let mut observation = Observation {
+            cost: if has_proof { 0 } else { cost },
+            ..Observation::default()
+        };
+        match result {
+            Err(RunError::Cut(_)) => observation.run.end = RunEnd::Cut,
+            result => hunter.notes.or_default(result),
+        }
+        let entries = publish::announce(hunter, group.members());
+        publish::save(hunter, &group.members(), entries);
+        results.extend((!hunter.runner.must_stop()).then_some(observation));
+    }
+    resolve_known(hunter);
+    results
+}

@@ -1,0 +1,157 @@
+//! Takes in the runs of the searches: their predictions go to the detector's lists, and their signs to the ledger.
+
+use super::hunter::{Flow, Hunter};
+use super::prove::prove;
+use super::races;
+use crate::predict::detection::{Detection, Examined, Passes};
+use crate::search::summary;
+use deadheat_confirm::failure::happened;
+use deadheat_confirm::sign::signs;
+use deadheat_confirm::weak::choices;
+use deadheat_confirm::{Outcome, Records, Run, RunError};
+use deadheat_model::execution::{Cut, Obstacle};
+use deadheat_model::weak::MemoryModel;
+use deadheat_planner::{EdgeClass, EdgeCode, Effort, Observation, Origin, RunEnd};
+use deadheat_report::Notice;
+use deadheat_report::notice::Limit;
+use deadheat_wire::plan::Plan;
+
+/// A single program's edges are named by their code only if a run has more than this many, or locks that are made of atomics. Reading debug information takes time,
+/// and few edges are cheap to test wherever they are.
+const MANY_EDGES: usize = 32;
+
+/// Takes in the detection runs under one schedule.
+pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Result<Observation, RunError> {
+    let (mut run, records) = (summary::of(&detection.first), &detection.first.records);
+    hunter.searches.flagged.extend(records.suspicions.iter().flatten());
+    hunter.phase.know(&detection.first);
+    if hunter.depth.varies_schedules {
+        run.classes = classes(hunter, records);
+        let is_try_lock = |(code, _): &(EdgeCode, _)| code.is_try_lock && code.origin != Origin::Runtime;
+        run.tries_locks |= hunter.searches.journal.edges.values().any(is_try_lock);
+    }
+    let runner = &hunter.runner;
+    let limit = detection.was_stopped().then(|| runner.limit_after(&detection.first));
+    let lowered = limit.map(|limit| runner.lower_limit(limit));
+    if detection.was_stopped() && detection.list_until_stopped(runner.executor())? {
+        let has_pairs = detection.runs().any(|run| !run.records.pairs.is_empty());
+        if !has_pairs && hunter.phase.whole == 0 && runner.stage.stopped() && !runner.stage.interrupted() {
+            hunter.phase.limits.say(Limit::ConflictsNotExamined);
+        }
+    }
+    let predicted = hunter.phase.take_in(runner.executor(), &detection)?;
+    drop(lowered);
+    runner.judge().submit(&detection.plan, &detection.first)?;
+    if limit.is_some() && hunter.proofs.revision != hunter.phase.candidates.revision() {
+        hunter.proofs.limit_after_stop = limit;
+    }
+    hunter.progress.candidates(hunter.phase.candidates.len());
+    Ok(Observation {
+        run,
+        news: (predicted + hunter.record()) as u32,
+        ..Observation::default()
+    })
+}
+
+/// The classes of the edges in a run with full stacks.
+fn classes(hunter: &mut Hunter<'_>, records: &Records) -> Vec<(u64, EdgeClass)> {
+    let (searches, stacks) = (&mut hunter.searches, || {
+        records.edge_stacks.iter().flat_map(|of| &of.record)
+    });
+    searches.names_edges |= stacks().count() > MANY_EDGES || !records.lock_words.is_empty();
+    let (known, earlier) = (&mut searches.journal.edges, &searches.earlier_functions);
+    if searches.names_edges && stacks().any(|(location, _)| !known.contains_key(location)) {
+        for (location, code) in searches.codes.of(records, &hunter.phase.sites) {
+            let class = EdgeClass {
+                origin: code.origin,
+                is_release: code.is_release,
+                has_changed: !earlier.is_empty() && !earlier.contains(&code.functions),
+            };
+            known.entry(location).or_insert((code, class));
+        }
+    }
+    let class = |location: &u64| known.get(location).map(|(_, class)| *class).unwrap_or_default();
+    stacks().map(|(location, _)| (*location, class(location))).collect()
+}
+
+/// Hands the signs of a run to the ledger, and proves them.
+fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
+    if Outcome::of(run).inconclusive() && !hunter.runner.stage.stopped() {
+        hunter.ledger.stopped_runs += 1;
+    }
+    if signs(plan, run).is_empty() {
+        return Ok(());
+    }
+    hunter.runner.judge().submit(plan, run)?;
+    prove(hunter)
+}
+
+/// Takes in a run without detection. For its search, it has failed only if a failure fails the test.
+pub(super) fn plain_run(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow<Observation> {
+    let (outcome, runner) = (Outcome::of(run), &hunter.runner);
+    let is_passing = outcome == Outcome::Exit(0) && !run.records.ended_early && !plan.mode.detects();
+    if is_passing && runner.baseline.always_fails().is_some() && hunter.ledger.passing_proof.is_none() {
+        hunter.ledger.passing_proof = happened(runner.executor(), plan, run)?;
+    }
+    let (before, mut observation) = (hunter.ledger.proven_signs(), Observation::default());
+    prove_signs(hunter, plan, run)?;
+    observation.run = summary::of(run);
+    if hunter.runner.baseline.harm(&outcome).is_some() && hunter.ledger.fails_with_failure() {
+        observation.run.end = RunEnd::Failed;
+        observation.news = hunter.ledger.proven_signs().saturating_sub(before) as u32;
+    }
+    Ok(observation)
+}
+
+/// Takes in a run with stale reads. Returns the conflicts that it flagged, and whether it has shown a new race.
+pub(super) fn stale_run(hunter: &mut Hunter<'_>, detection: &Detection) -> Flow<(Vec<u64>, bool)> {
+    prove_signs(hunter, &detection.plan, &detection.first)?;
+    // A conflict without stale reads says nothing about the same conflict with them.
+    if hunter.view().stale_failure_on_x86.is_some() || choices(&detection.first).is_empty() {
+        return Ok((Vec::new(), false));
+    }
+    let has_new_race = races::prove_stale(hunter, detection)?;
+    Ok((detection.first.records.suspicions.concat(), has_new_race))
+}
+
+/// Takes in a run of the exhaustive search. One that shows something is judged like any other schedule. Returns whether it has
+/// shown something that the user does not accept.
+pub(super) fn execution(hunter: &mut Hunter<'_>, mut made: Detection) -> Flow<bool> {
+    let (first, options, outcome) = (&made.first, hunter.options, Outcome::of(&made.first));
+    let cut = first.records.log.as_ref().and_then(|log| log.cut.as_ref());
+    if let Some(Cut::Obstacle(Obstacle::UnlistedCall(name))) = cut
+        && (options.effort == Effort::Exhaustive || options.requires_exhaustive)
+    {
+        hunter.notes.add_once(Notice::UnlistedCall(name.as_str().into()));
+    }
+    let has_race = |run: &Run| run.records.pairs.iter().any(|pair| pair.precise);
+    let has_sign = made.listings.iter().any(|listing| has_race(&listing.run))
+        || first.records.misuses.iter().any(|misuse| !misuse.kind.is_hazard())
+        || first.records.freed_twice
+        || !first.records.ended_early && hunter.runner.baseline.harm(&outcome).is_some();
+    if !has_sign && !outcome.inconclusive() {
+        made.runs().for_each(|run| hunter.phase.limits.add(run));
+        return Ok(false);
+    }
+    if made.plan.extension.weak.is_none() {
+        detection(hunter, made)?;
+        prove(hunter)?;
+    } else {
+        if options.memory_model == MemoryModel::Tso {
+            made = under_tso(hunter, made)?;
+        }
+        stale_run(hunter, &made)?;
+    }
+    Ok(outcome.inconclusive() || !hunter.ledger.has_only_accepted())
+}
+
+/// The same run under `tso` if the store buffers allow it, so that minimisation keeps to that model.
+fn under_tso(hunter: &Hunter<'_>, detection: Detection) -> Result<Detection, RunError> {
+    let mut plan = detection.plan.clone();
+    (plan.extension.weak.iter_mut()).for_each(|weak| weak.model = MemoryModel::Tso);
+    let again = Detection::run(hunter.runner.executor(), plan, Passes::ReadsFrom, &Examined::default())?;
+    Ok(match choices(&again.first) == choices(&detection.first) {
+        true => again,
+        false => detection,
+    })
+}

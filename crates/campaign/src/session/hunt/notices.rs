@@ -1,0 +1,234 @@
+//! The notices of a hunt: what it could not see or left out, and what the user should know of the baseline runs.
+
+use super::claim::{Excuse, Seen, State};
+use super::hunter::Hunter;
+use super::side_effects::{suspected_helper, unreset_file};
+use crate::findings::describe::Names;
+use crate::predict::limits::Limits;
+use crate::program::context::Context;
+use crate::program::exemptions;
+use deadheat_confirm::candidate::Settled;
+use deadheat_confirm::limits::BAD_RUNS;
+use deadheat_confirm::log::Example;
+use deadheat_confirm::sign::Sign;
+use deadheat_confirm::{Baseline, End, Outcome, Output, freed_use, oracle};
+use deadheat_planner::Progress;
+use deadheat_report::notice::{BaselineNotice, Limit, Notice, OddRun, Oddity};
+use deadheat_wire::plan::Plan;
+use std::collections::BTreeSet;
+
+/// The uses of freed blocks in the baseline runs that get a notice.
+const MAX_BASELINE_USES: usize = 8;
+
+/// Adds the notices about the baseline runs and the limits of the search.
+pub(super) fn add_limits(hunter: &mut Hunter<'_>, progress: &Progress) {
+    hunter.phase.limits.add_uncontrolled(&hunter.runner.baseline.run);
+    let (runner, phase) = (&hunter.runner, &hunter.phase);
+    let mut notices = of_baseline(&runner.baseline, runner.has_baseline(), &phase.limits);
+    notices.extend(phase.limits.told());
+    notices.extend(suspected_helper(hunter).map(Notice::HelperChangesFiles));
+    let foreign = BTreeSet::from_iter(phase.sites.foreign().map(String::from));
+    notices.extend((!foreign.is_empty()).then(|| Limit::UninstrumentedFiles(Vec::from_iter(foreign)).into()));
+    if phase.sites.has_calls() {
+        notices.push(Limit::SanitizerCode.into());
+    } else if let Some(file) = phase.sites.unlisted().next() {
+        notices.push(Limit::LinkedFilesUnknown(file.into()).into());
+    }
+    let has_made_all = progress.executions.is_some_and(|executions| executions.is_exhaustive());
+    if progress.groups_left_out > 0 && !has_made_all {
+        notices.push(Limit::GroupsNotTried(progress.groups_left_out).into());
+    }
+    notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
+    let races = hunter.ledger.races.iter().map(|claim| &claim.about);
+    let unexplained =
+        races.filter(|race| race.case.settled == Some(Settled::Proven) && !hunter.proofs.is_known(&race.candidate));
+    if let count @ 1.. = unexplained.count() {
+        notices.push(Notice::FailuresNotSought(count));
+    }
+    if runner.stage.program.is_python() {
+        use Limit::{LinkedFilesUnknown, UninstrumentedFiles, UninstrumentedLibraries};
+        let is_usual = |limit: &Limit| {
+            matches!(
+                limit,
+                UninstrumentedLibraries(_) | UninstrumentedFiles(_) | LinkedFilesUnknown(_)
+            )
+        };
+        notices.retain(|notice| {
+            *notice != Notice::FixedRandomness && !matches!(notice, Notice::Limit(limit) if is_usual(limit))
+        });
+        let modules = runner.baseline.run.records.modules.iter().skip(1);
+        let names = modules.filter_map(|module| module.path.rsplit('/').next());
+        notices.push(Notice::PythonExtensions(names.map(String::from).collect()));
+    }
+    // Whether the native run fails is luck, and says nothing new beside a proven failure.
+    if hunter.ledger.has_failure() {
+        notices.retain(|notice| !matches!(notice, Notice::Baseline(BaselineNotice::NativeRunFails(_))));
+    }
+    notices.extend(exemptions::notice(&runner.baseline.run.records.modules));
+    notices.extend((hunter.ledger.dropped.0 > 0).then(|| Limit::MisusesDropped(hunter.ledger.dropped.0).into()));
+    let mut names = Names::new(&phase.sites);
+    let uses = hunter
+        .ledger
+        .signs
+        .iter()
+        .filter_map(|claim| baseline_use(&mut names, &claim.about));
+    notices.extend(uses.take(MAX_BASELINE_USES));
+    notices.extend(unreset_file(hunter).map(|file| Notice::SharedFile(file.into())));
+    hunter.notes.extend(notices);
+}
+
+fn baseline_use(names: &mut Names<'_>, seen: &Seen) -> Option<Notice> {
+    let records = &seen.example()?.run.records;
+    let used = records.baseline_uses.iter().find(|used| {
+        let (kind, place) = freed_use::key(used, records);
+        seen.sighting.sign.is_same(&Sign::BaselineUse(kind, place))
+    })?;
+    let block = names.of(&Context::of(records, used.process)).freed_use(used);
+    Some(BaselineNotice::FreedUse(block.into()).into())
+}
+
+/// A baseline that is only assumed from a probe says nothing about the program's end.
+fn of_baseline(baseline: &Baseline, was_made: bool, limits: &Limits) -> Vec<Notice> {
+    let (mut notices, records, stopped) = (Vec::<Notice>::new(), &baseline.run.records, baseline.stopped());
+    let mut add = |notice: Option<BaselineNotice>| notices.extend(notice.map(Notice::from));
+    if baseline.is_bounded() && was_made {
+        let steps = records.ended.as_ref().map_or(0, |ended| ended.steps);
+        add(Some(BaselineNotice::Bounded { steps }));
+    } else if stopped > 0 {
+        let (all, longest) = (baseline.endless().1, baseline.elapsed);
+        add(Some(BaselineNotice::Stopped { stopped, all, longest }));
+    }
+    let has_ended = records.ended.is_some() && records.deadlock.is_none();
+    add((has_ended && records.started_threads() == 0).then_some(BaselineNotice::SingleThreaded));
+    add(baseline.status().filter(|status| *status != 0).map(|status| {
+        let stderr = baseline.run.stderr.text();
+        let last_line = stderr
+            .lines()
+            .map(str::trim)
+            .rfind(|line| !line.is_empty())
+            .map(String::from);
+        BaselineNotice::ExitStatus { status, last_line }
+    }));
+    // A deadlock is a finding although the baseline runs show it. So is a failure of all of them, if another schedule avoids it.
+    let failure = baseline.fifo.iter().find_map(|outcome| match outcome {
+        Outcome::Exit(_) | Outcome::Deadlock => None,
+        Outcome::Hang if records.has_stalled() || baseline.must_end => None,
+        other => other.as_harm(),
+    });
+    add((failure.filter(|_| baseline.always_fails().is_none())).map(BaselineNotice::SomeFail));
+    let native = baseline.fails_natively().filter(|_| !baseline.is_bounded());
+    add(native.map(|outcome| BaselineNotice::NativeRunFails(outcome.as_harm())));
+    add((!baseline.repeatable).then_some(BaselineNotice::NotRepeatable));
+    let entered = baseline.entered_libraries().chain(limits.entered_libraries());
+    let entered = BTreeSet::from_iter(baseline.opaque_libraries.iter().chain(entered).cloned());
+    notices.extend((!entered.is_empty()).then(|| Limit::UninstrumentedLibraries(Vec::from_iter(entered)).into()));
+    notices.extend((baseline.dying_children > 0).then(|| BaselineNotice::ChildrenDie(baseline.dying_children).into()));
+    notices.extend((!baseline.poison).then(|| BaselineNotice::DependsOnFreedMemory.into()));
+    notices
+}
+
+/// Adds a notice of a crash that all baseline runs have, in a hunt that tries no other schedule.
+pub(super) fn add_default_failure(hunter: &Hunter<'_>) {
+    let baseline = &hunter.runner.baseline;
+    let was_asked_for = |outcome: &Outcome| hunter.runner.stage.has_client() && outcome.was_asked_for();
+    let crash =
+        (baseline.always_fails()).filter(|outcome| !matches!(outcome, Outcome::Exit(_)) && !was_asked_for(outcome));
+    if let Some((outcome, harm)) = crash.zip(crash.and_then(Outcome::as_harm)) {
+        hunter.notes.add(BaselineNotice::AllFail {
+            harm,
+            other_runs: 0,
+            natively: baseline.native.alike(outcome),
+        });
+    }
+}
+
+/// Adds a notice with the stack and the replay command of each failure that is no finding.
+pub(super) fn add_failed_runs(hunter: &Hunter<'_>) {
+    let ledger = &hunter.ledger;
+    let further = (ledger.signs.iter()).filter(|claim| claim.state() == State::Excused(Excuse::TestFailsAlready));
+    let further = further
+        .map(|claim| &claim.about)
+        .filter(|seen| matches!(seen.sighting.sign, Sign::Failure(..)));
+    let failures = (ledger.unproven_failures().map(|seen| (seen, true))).chain(further.map(|seen| (seen, false)));
+    let mut names = Names::new(&hunter.phase.sites);
+    let notices = failures.filter_map(|(seen, is_unproven)| {
+        let Example { plan, run } = seen.example()?;
+        let (harm, records) = (Outcome::of(run).as_harm(), &run.records);
+        let oddity = match &seen.sighting.sign {
+            // The report lists such a misuse as suspected.
+            Sign::Misuse(..) => return None,
+            Sign::Overdue => Oddity::Endless(records.snapshot.as_ref().map_or_else(Vec::new, |snapshot| {
+                names
+                    .of(&Context::of(records, snapshot.process))
+                    .waiting(&snapshot.threads)
+            })),
+            _ if is_unproven => Oddity::UnprovenFailure(harm?, names.failure_stack(run)),
+            _ => Oddity::FurtherFailure(harm?),
+        };
+        Some(odd_run(hunter, oddity, plan, records.schedule_hash().unwrap_or(0)))
+    });
+    hunter.notes.extend(notices.take(BAD_RUNS));
+}
+
+/// Adds a notice of where the threads of a run were when the time limit stopped it.
+pub(super) fn add_stopped_run(hunter: &Hunter<'_>) {
+    let claim = hunter
+        .ledger
+        .position(&Sign::Overdue)
+        .map(|index| &hunter.ledger.signs[index]);
+    let example = claim
+        .filter(|claim| claim.state() != State::Unproven)
+        .and_then(|claim| claim.about.example());
+    if let Some(Example { run, .. }) = example.filter(|example| Outcome::of(&example.run).inconclusive())
+        && let Some(snapshot) = &run.records.snapshot
+    {
+        let (context, mut names) = (
+            Context::of(&run.records, snapshot.process),
+            Names::new(&hunter.phase.sites),
+        );
+        hunter
+            .notes
+            .add(Notice::StoppedRun(names.of(&context).waiting(&snapshot.threads)));
+    }
+}
+
+/// Whether a script that judges the program would see the same in every passing run. If not, adds a notice.
+pub(super) fn check_output(hunter: &Hunter<'_>) -> bool {
+    let (stage, baseline) = (&hunter.runner.stage, &hunter.runner.baseline);
+    let has_passed = Outcome::of(&baseline.run) == Outcome::Exit(0) && !baseline.run.records.ended_early;
+    let Some(usual) = stage.visible(&baseline.run).filter(|_| has_passed) else {
+        return true;
+    };
+    let other = hunter.ledger.passed.visible.iter().find(|(other, ..)| *other != usual);
+    let (difference, plan, hash) = match (other, stage.harness.as_ref().and_then(|harness| harness.pass_status)) {
+        (Some((other, plan, hash)), _) => {
+            let differs = |(old, new): (&Output, _)| oracle::difference(&(usual.end, old.clone()), other.end, new);
+            let of_output = usual.outputs.iter().zip(&other.outputs).find_map(differs);
+            let mut paths = usual.files.keys().chain(other.files.keys());
+            let file = paths.find(|path| usual.files.get(*path) != other.files.get(*path));
+            let of_file = file.map(|path| format!("the file {path:?} has other contents"));
+            (of_output.or(of_file).unwrap_or_default(), plan, *hash)
+        }
+        (None, Some(status)) if usual.end != End::Exit(status) => {
+            let difference = format!("the exit status is not {status}, as it was under the script");
+            (
+                difference,
+                &baseline.fifo_plan,
+                baseline.run.records.schedule_hash().unwrap_or(0),
+            )
+        }
+        _ => return true,
+    };
+    hunter
+        .notes
+        .add(odd_run(hunter, Oddity::Output(difference), plan, hash));
+    false
+}
+
+fn odd_run(hunter: &Hunter<'_>, oddity: Oddity, plan: &Plan, hash: u64) -> Notice {
+    Notice::Run(Box::new(OddRun {
+        oddity,
+        token: hunter.archive.token(plan, hash),
+        command: hunter.archive.input.command(),
+    }))
+}

@@ -1,0 +1,102 @@
+//! Makes claims of the warnings of the static stage.
+//!
+//! A warning names two places in the source. All copies of the sites there are the targets of tries like those of a predicted pair,
+//! and it is proven on the same grounds. A warning that the detector has predicted too is left to that candidate.
+
+use crate::predict::candidate::Candidate;
+use crate::program::site_index::SiteIndex;
+use crate::program::statement::Statement;
+use crate::session::hunt::claim::{Claim, Warning};
+use crate::session::hunt::hunter::Hunter;
+use deadheat_confirm::Case;
+use deadheat_model::{AccessKind, FindingKind, SiteKind};
+use deadheat_report::finding::Access;
+use deadheat_report::notice::StaticWarnings;
+use deadheat_wire::plan::Targets;
+use std::collections::{HashMap, HashSet};
+
+/// The statements at each file and line.
+struct Places<'a>(HashMap<(&'a str, u32), Vec<&'a Statement>>);
+
+impl<'a> Places<'a> {
+    fn of(sites: &'a SiteIndex) -> Places<'a> {
+        let mut places: HashMap<_, Vec<_>> = HashMap::new();
+        for statement in sites.all().filter(|s| s.line > 0) {
+            places
+                .entry((&*statement.file, statement.line))
+                .or_default()
+                .push(statement);
+        }
+        Places(places)
+    }
+
+    /// The statements that make an access: those at its column, or else those on its line.
+    fn making(&self, access: &Access) -> Vec<&'a Statement> {
+        let on_line = self.0.get(&(&*access.file, access.line)).into_iter().flatten();
+        let makes: Vec<&Statement> = on_line.copied().filter(|s| makes(s.kind, access)).collect();
+        let exact: Vec<&Statement> = makes.iter().copied().filter(|s| s.column == access.column).collect();
+        if exact.is_empty() { makes } else { exact }
+    }
+}
+
+fn makes(kind: SiteKind, access: &Access) -> bool {
+    let does = match access.kind {
+        AccessKind::Read => kind != SiteKind::Write && kind != SiteKind::AtomicStore && kind != SiteKind::Free,
+        AccessKind::Write | AccessKind::ReadWrite => kind.writes() && kind != SiteKind::Free,
+        AccessKind::Free => kind == SiteKind::Free,
+    };
+    does && kind.is_atomic() == access.atomic
+}
+
+/// Adds the warnings, unless that was done.
+pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
+    if hunter.options.warnings.is_empty() || hunter.proofs.warnings.is_some() {
+        return;
+    }
+    let (sites, ledger) = (&hunter.phase.sites, &mut hunter.ledger);
+    let races = ledger.races.iter().filter(|claim| claim.is_listed());
+    let statements = |candidate: &Candidate| (candidate.first.clone(), candidate.second.clone());
+    let predicted = HashSet::<_>::from_iter(races.map(|claim| statements(&claim.about.candidate)));
+    let (places, mut counts, mut without_sites) = (Places::of(sites), StaticWarnings::default(), Vec::new());
+    let copies = |statements: &[&Statement]| {
+        let mut all = Vec::from_iter(statements.iter().flat_map(|statement| sites.copies(statement)));
+        all.sort_unstable();
+        all.dedup();
+        all
+    };
+    for warning in hunter.options.warnings.iter() {
+        let is_wanted = ledger.suppresses(warning).is_none() && warning.kind == FindingKind::DataRace;
+        let ([first, second], true) = (&warning.accesses[..], is_wanted) else {
+            continue;
+        };
+        let (first, second) = (places.making(first), places.making(second));
+        let is_predicted = |a: &Statement, b: &Statement| predicted.contains(&(a.min(b).clone(), a.max(b).clone()));
+        if first.is_empty() || second.is_empty() {
+            without_sites.push(warning.clone());
+        } else if first.iter().any(|a| second.iter().any(|b| is_predicted(a, b))) {
+            counts.predicted += 1;
+        } else {
+            let case = Case::new(Targets {
+                first: copies(&first),
+                second: copies(&second),
+                atomics: true,
+                unordered: sites.unordered_proves(),
+                ..Targets::default()
+            });
+            let finding = warning.clone();
+            ledger.warnings.push(Claim::new(Warning { finding, case }));
+        }
+    }
+    hunter.proofs.warnings = Some((counts, without_sites));
+}
+
+/// The candidate of the two statements that the proof of a warning has shown, with its case.
+pub(in crate::session::hunt) fn as_race(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
+    let candidate = Candidate::shown_by(case, sites)?;
+    let mut case = case.clone();
+    case.targets = Targets {
+        unordered: case.targets.unordered,
+        ..candidate.targets.clone()
+    };
+    Some((candidate, case))
+}

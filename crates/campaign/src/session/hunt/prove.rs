@@ -1,0 +1,24 @@
+//! Proves what the latest runs have shown. Every search is followed by this step.
+
+use super::hunter::{Flow, Hunter};
+use super::{baseline_runs, failures, races};
+
+/// Proves the races and the signs that are due.
+pub(super) fn prove(hunter: &mut Hunter<'_>) -> Flow {
+    hunter.as_proof(|hunter| {
+        loop {
+            hunter.record();
+            if races::has_new(hunter) {
+                hunter.go_on(true, "confirming")?;
+                races::prove_new(hunter)?;
+            } else if hunter.ledger.due(false).is_none() {
+                return Ok(());
+            } else if !hunter.runner.has_baseline() {
+                baseline_runs::ensure(hunter, true)?;
+            } else if let Some(index) = hunter.ledger.due(false) {
+                hunter.go_on(true, "confirming")?;
+                failures::prove(hunter, index)?;
+            }
+        }
+    })
+}

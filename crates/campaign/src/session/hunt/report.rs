@@ -1,0 +1,304 @@
+//! Turns claims into findings, stores them, and joins them with those of earlier hunts.
+
+use super::archive::Entry;
+use super::claim::{Claim, ClaimId, Race, Reported, Seen, State};
+use super::hunter::Hunter;
+use super::publish::{cycle_entry, race_entry, sign_entry};
+use super::searchable::hidden_order;
+use super::suppressed_races::SuppressedRaces;
+use crate::findings::describe::Names;
+use crate::findings::{bad_end, scenario};
+use crate::store::StoreError;
+use deadheat_confirm::sign::Sign;
+use deadheat_confirm::stall::stall_ms;
+use deadheat_confirm::{Executed, Outcome, ProvenFailure};
+use deadheat_model::{FindingKind, HarmKind, Verdict};
+use deadheat_report::unproven::Unproven;
+use deadheat_report::words::{self, count};
+use deadheat_report::{Finding, Notice, cause};
+use deadheat_wire::record::{FreedUseKind, UnseenPlace};
+use std::collections::{BTreeSet, HashSet};
+
+/// The entries of the predicted cycles and of the races, proven or not.
+pub(super) fn predictions(hunter: &Hunter<'_>) -> Vec<Entry> {
+    let (archive, ledger, mut names) = (hunter.archive, &hunter.ledger, Names::new(&hunter.phase.sites));
+    let mut cycles = Vec::from_iter(ledger.cycles.iter().filter(|claim| claim.is_listed()));
+    cycles.sort_by_key(|claim| &claim.about.cycle.fingerprint);
+    let mut entries = Vec::from_iter(
+        cycles
+            .iter()
+            .map(|claim| cycle_entry(archive, &mut names, &claim.about)),
+    );
+    let ranked = hunter.ranking.races.iter().map(|index| &ledger.races[*index]);
+    let others = ledger.races.iter().filter(|claim| !claim.about.is_predicted);
+    for claim in ranked.chain(others).filter(|claim| claim.is_listed()) {
+        let (finding, execution) = race_entry(archive, &mut names, &claim.about);
+        let unproven = why_unproven(hunter, &claim.about);
+        entries.push((Finding { unproven, ..finding }, execution));
+    }
+    entries
+}
+
+/// Why a race that detection saw unordered is not proven. None for any other race.
+fn why_unproven(hunter: &Hunter<'_>, Race { candidate, case, .. }: &Race) -> Option<Unproven> {
+    // Python code hands objects over all the time, and the interpreter orders that unseen.
+    let may_be_ordered = hunter.runner.stage.program.is_python() && case.unrepeated == 0;
+    if !candidate.precise || case.shown.is_some() || may_be_ordered {
+        return None;
+    }
+    let name = |place: &UnseenPlace| match place {
+        UnseenPlace::File(file) => file.clone(),
+        UnseenPlace::Assembly(site) => match hunter.phase.sites.function(*site) {
+            function if function.line == 0 => format!("assembly in {}", function.name),
+            function => format!("assembly at {}:{}", function.file, function.line),
+        },
+    };
+    let mut places = hidden_order(hunter);
+    places.extend(case.unseen.iter().map(name));
+    places.sort();
+    places.dedup();
+    Some(match () {
+        () if case.unrepeated > 0 => Unproven::NotRepeated,
+        () if !places.is_empty() => Unproven::UnseenCode { places },
+        () if case.settled.is_none() || case.is_cut || case.inconclusive == case.tries => Unproven::NoTime,
+        () => Unproven::NotShown,
+    })
+}
+
+/// Whether a failure of every baseline run is better reported by another. A crash in a freed block is reported as that fault, and
+/// the fault as the use of a block that was freed at the same place.
+fn has_better_entry(hunter: &Hunter<'_>, seen: &Seen, failure: &ProvenFailure) -> bool {
+    let is_use = |seen: &Seen| matches!(seen.sighting.sign, Sign::BaselineUse(..));
+    let signs = hunter.ledger.signs.iter().map(|claim| &claim.about);
+    let mut uses = signs
+        .filter(|seen| is_use(seen))
+        .filter_map(|seen| seen.failure.as_ref());
+    let faults = |used: &ProvenFailure| used.proof.run.records.freed_uses[0].kind == FreedUseKind::Fault;
+    let freed = |used: &ProvenFailure| match &used.outcome {
+        Outcome::FreedUse { place, .. } => place.freed.clone(),
+        _ => None,
+    };
+    match is_use(seen) {
+        true => faults(failure) && uses.any(|used| !faults(used) && freed(used) == freed(failure)),
+        false => seen.reported == Reported::Crash && uses.any(faults),
+    }
+}
+
+/// Adds the entries of the failures, the misuses and the timing assumptions to those of the predictions.
+pub(super) fn add_signs(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
+    let has_entry = |claim: &&Claim<Seen>| match (&claim.about.failure, claim.state()) {
+        // An assumption stays open if the budget has ended its search.
+        (Some(failure), State::Proven | State::Open) => !has_better_entry(hunter, &claim.about, failure),
+        _ => matches!(claim.about.sighting.sign, Sign::Misuse(..)),
+    };
+    let mut signs = Vec::from_iter(hunter.ledger.signs.iter().filter(has_entry).map(|claim| &claim.about));
+    // Of the entries with one fingerprint, the first is reported.
+    signs.sort_by_key(|seen| match (&seen.failure, seen.reported) {
+        (Some(failure), Reported::Failure) => (0, failure.proof.story.is_none().into()),
+        (Some(_), Reported::Crash) => (1, 0),
+        (None, _) => (2, seen.misuse.is_none().into()),
+        (Some(failure), Reported::Assumption) => (3, stall_ms(&failure.proof.run)),
+    });
+    let mut names = Names::new(&hunter.phase.sites);
+    for seen in signs {
+        let Some(mut entry) = sign_entry(hunter.archive, &mut names, seen) else {
+            continue;
+        };
+        let own = hunter.ledger.position(&seen.sighting.sign).map(ClaimId::Sign);
+        let follows = |state: State| seen.reported == Reported::Assumption && Some(state) == own.map(State::CausedBy);
+        let races = hunter.ledger.races.iter().filter(|claim| follows(claim.state()));
+        let races = races.map(|claim| words::summary(&names.race(&claim.about.candidate, &claim.about.case)));
+        let ends = hunter.ledger.signs.iter().filter(|claim| follows(claim.state()));
+        let crashes = ends.filter_map(|claim| {
+            claim
+                .about
+                .failure
+                .as_ref()
+                .filter(|end| end.harm.kind == HarmKind::Signal)
+        });
+        let consequences =
+            BTreeSet::from_iter(races.chain(crashes.map(|crash| format!("a crash ({})", crash.harm.detail))));
+        let reasons = consequences
+            .iter()
+            .map(|what| format!("this follows only from the failed check: {what}"));
+        entry.0.reasons.extend(reasons);
+        if !is_proven_cycle(hunter, &entry.0, entries) {
+            entries.push(entry);
+        }
+    }
+}
+
+/// Whether a failure is the deadlock of a cycle that is proven.
+fn is_proven_cycle(hunter: &Hunter<'_>, failure: &Finding, entries: &[Entry]) -> bool {
+    let mut proven = hunter
+        .ledger
+        .cycles
+        .iter()
+        .filter(|claim| claim.state() == State::Proven);
+    // Without optimisation, a predicted cycle may name another call of the same function than the one that waits.
+    let places = |finding: &Finding| bad_end::place_names(finding.threads.iter().map(|thread| &thread.stack));
+    let is_alike = |(known, execution): &Entry| {
+        let is_cycle = known.kind == FindingKind::Deadlock && !bad_end::is_mere_end(known);
+        is_cycle && execution.is_some() && places(known) == places(failure)
+    };
+    let is_stuck = matches!(failure.kind, FindingKind::Deadlock | FindingKind::LostWakeup);
+    is_stuck && proven.any(|claim| claim.about.cycle.is(failure))
+        || failure.kind == FindingKind::Deadlock && entries.iter().any(is_alike)
+}
+
+/// Adds the static warnings that no run has shown, each with how far it was tried, and a notice that counts all.
+pub(super) fn add_warnings(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
+    let Some((mut counts, without_sites)) = hunter.proofs.warnings.clone() else {
+        return;
+    };
+    counts.uninstrumented = without_sites.len();
+    let mut add = |finding: &Finding, tries: u32, reason: String| {
+        let mut finding = finding.clone();
+        finding.tries = tries;
+        finding.reasons.push(reason);
+        entries.push((finding, None));
+    };
+    for claim in &hunter.ledger.warnings {
+        let (case, runs) = (&claim.about.case, count(claim.about.case.tries.into(), "run"));
+        let never = "the threads were never at both accesses at once";
+        let (counter, reason) = match case.tries {
+            _ if !claim.is_listed() => (&mut counts.proven, None),
+            0 => (&mut counts.untried, Some("not tried, because time ran out".into())),
+            _ if !case.reached => (
+                &mut counts.unreached,
+                Some(format!("in {runs} none of its statements was executed")),
+            ),
+            tries if case.together == tries => (
+                &mut counts.tried,
+                Some(format!("in {runs} directed at it and others, {never}")),
+            ),
+            _ => (&mut counts.tried, Some(format!("in {runs} directed at it, {never}"))),
+        };
+        *counter += 1;
+        reason
+            .into_iter()
+            .for_each(|reason| add(&claim.about.finding, case.tries, reason));
+    }
+    for finding in &without_sites {
+        add(
+            finding,
+            0,
+            "not tried, because one of its statements is not instrumented".into(),
+        );
+    }
+    hunter.notes.add(Notice::StaticWarnings(counts));
+}
+
+/// Gives each proven entry of a generated test its scenario, with the results of its own run.
+fn add_scenarios(hunter: &Hunter<'_>, entries: &mut [Entry]) {
+    // A run that the budget cuts would show calls as unfinished.
+    let (stage, deadline) = (&hunter.runner.stage, hunter.runner.stage.deadline());
+    stage.set_deadline(None);
+    for (finding, execution) in entries.iter_mut().filter(|_| hunter.options.scenario.is_some()) {
+        let run = execution
+            .as_ref()
+            .map(|execution| stage.executor().run(&execution.plan));
+        if let Some((run, execution)) = hunter.notes.or_default(run.transpose()).zip(execution.as_ref()) {
+            let executed = Executed::of(&run, &execution.plan.values);
+            finding.scenario = executed.map(|executed| scenario::of(stage, &run, &executed, finding));
+        }
+    }
+    stage.set_deadline(deadline);
+}
+
+/// Takes out the entries that are suppressed, that are only notes, or that another covers, and groups the others by their causes.
+pub(super) fn select(hunter: &mut Hunter<'_>, entries: &mut Vec<Entry>) -> SuppressedRaces {
+    // A deadlock may have happened in another run than the tries of its cycle.
+    let proven = entries
+        .iter()
+        .filter(|(finding, _)| finding.verdict > Verdict::Suspected);
+    let proven = HashSet::<String>::from_iter(proven.map(|(finding, _)| finding.fingerprint.clone()));
+    entries.retain(|(finding, _)| finding.verdict > Verdict::Suspected || !proven.contains(&finding.fingerprint));
+    let sites = hunter.phase.sites.clone();
+    let suppressed = SuppressedRaces::take_from(hunter, &mut Names::new(&sites), entries);
+    bad_end::leave_out_laid(entries, |(finding, _)| finding);
+    add_scenarios(hunter, entries);
+    hunter.archive.locate(entries);
+    let mut seen = HashSet::new();
+    entries.retain(|(finding, _)| seen.insert(finding.fingerprint.clone()));
+    let is_hazard = |(finding, _): &mut Entry| finding.misuse.as_ref().is_some_and(|misuse| misuse.kind.is_hazard());
+    let hazards = entries
+        .extract_if(.., is_hazard)
+        .filter_map(|(finding, _)| finding.misuse);
+    hunter.notes.extend(hazards.map(|misuse| Notice::Hazard(misuse.into())));
+    cause::assign(entries.iter_mut().map(|(finding, _)| finding));
+    for ((finding, _), number) in entries.iter_mut().zip(1..) {
+        finding.id = format!("F{number}");
+    }
+    suppressed
+}
+
+/// Stores the candidates, and the entries that have at least this verdict. The proven ones get the first labels.
+pub(super) fn store(hunter: &Hunter<'_>, entries: &mut [Entry], least: Verdict) {
+    let (archive, ledger, stage) = (hunter.archive, &hunter.ledger, &hunter.runner.stage);
+    let (program, input) = (archive.input.program, archive.input.hash());
+    let stored: Result<(), StoreError> = archive.store.together(|| {
+        archive.store.save_used_input(archive.input, stage.asked_variables())?;
+        for claim in ledger.races.iter().filter(|claim| claim.is_listed()) {
+            archive.store.save_suspicion(&claim.about.candidate, program, input)?;
+        }
+        for claim in ledger.cycles.iter().filter(|claim| claim.is_listed()) {
+            archive.store.save_cycle(&claim.about.cycle, program, input)?;
+        }
+        let mut wanted = Vec::from_iter(entries.iter_mut().filter(|(finding, _)| finding.verdict >= least));
+        wanted.sort_by_key(|(finding, _)| finding.verdict == Verdict::Suspected);
+        archive.save(stage, &[], wanted)
+    });
+    hunter.notes.or_default(stored);
+    (hunter.collector).proven(entries.iter().map(|(finding, _)| finding), &hunter.progress);
+}
+
+/// Adds what the store knows of the same program and input. A stored verdict that is stronger stands.
+pub(super) fn join_stored(hunter: &mut Hunter<'_>, all: &mut Vec<Finding>, mut suppressed: SuppressedRaces) {
+    let has_oracle = !hunter.options.oracle.is_empty() || hunter.runner.stage.harness.is_some();
+    let (mut stored, mut unasked) = (hunter.archive.findings(), 0);
+    // Without its oracle, a harmful race is only real, and nothing is left of other findings.
+    stored.retain_mut(|known| {
+        if has_oracle || known.harm.as_ref().is_none_or(|harm| harm.kind != HarmKind::Check) {
+            return true;
+        }
+        unasked += 1;
+        (known.verdict, known.harm, known.orders, known.story) = (Verdict::Real, None, Vec::new(), None);
+        known.kind == FindingKind::DataRace
+    });
+    hunter
+        .notes
+        .extend((unasked > 0).then_some(Notice::StoredOracleFindings(unasked)));
+    // A hunt that was stopped while it minimised a failure has blamed other statements for it, or none.
+    let failure = |finding: &Finding| {
+        let is_order = matches!(
+            finding.kind,
+            FindingKind::OrderViolation | FindingKind::AtomicityViolation
+        );
+        Some((
+            finding.origin.as_ref().filter(|_| is_order)?.failure.clone()?,
+            finding.verdict,
+        ))
+    };
+    let failures = Vec::from_iter(all.iter().filter(|finding| finding.story.is_some()).filter_map(failure));
+    for known in stored {
+        match all.iter_mut().find(|finding| finding.fingerprint == known.fingerprint) {
+            Some(now) if known.verdict > now.verdict => {
+                let most = std::cmp::max_by_key(&*now, &known, |finding| finding.tries).clone();
+                *now = Finding {
+                    tries: most.tries,
+                    hits: most.hits,
+                    directed_tries: most.directed_tries,
+                    directed_hits: most.directed_hits,
+                    ..known
+                };
+            }
+            Some(_) => {}
+            None if suppressed.suppress(hunter, &known) => {}
+            None if failure(&known).is_some_and(|earlier| failures.contains(&earlier)) => {}
+            None => all.push(known),
+        }
+    }
+    all.retain(|finding| !suppressed.explain(hunter, finding));
+    bad_end::leave_out_laid(all, |finding| finding);
+}

@@ -1,0 +1,224 @@
+//! How the runs of a hunt are made, judged and limited in time.
+//!
+//! The clock only stops runs. It decides nothing about what is run.
+
+use crate::budget::{LARGEST_PART, SLACK, SMALL_PART, reserve};
+use crate::options::{HuntError, Options};
+use crate::session::collector::Collector;
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
+use deadheat_confirm::log::Log;
+use deadheat_confirm::{Baseline, Executor, Run, Stage};
+use deadheat_planner::{Cost, price};
+use std::time::{Duration, Instant};
+
+/// The limit of a first run, unless the user gives one.
+pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same for a test. Unlike other programs it is meant to end, and a stress test can take minutes with detection.
+pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The time limit of a test's first runs, if the user has given none. The corpus has mutants that never end, and no long tests.
+pub(in crate::session) fn test_timeout() -> Duration {
+    match crate::options::ends_at_first_proof() {
+        true => Duration::from_secs(15),
+        false => TEST_TIMEOUT,
+    }
+}
+
+/// The lowest limit of later runs. A program that its test command had to kill gets no more.
+pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
+/// The real seconds that one second of a price may take. A slow and busy machine usually needs one to three.
+const SLOWEST_MACHINE: u64 = 6;
+
+/// What the baseline of a hunt rests on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Basis {
+    /// No run was made.
+    Nothing,
+    /// It is assumed from the first detection run.
+    FirstRun,
+    BaselineRuns,
+}
+
+/// When the runs of a hunt must stop.
+#[derive(Debug, Default)]
+pub(super) struct Deadlines {
+    /// When the hunt's own budget began. In a suite, that is after the first run and its proofs.
+    pub begun: Option<Instant>,
+    /// The end of a suite's total budget.
+    pub total: Option<Instant>,
+    /// The deadline of the current work.
+    pub current: Option<Instant>,
+    pub is_in_suite: bool,
+}
+
+/// See the module.
+pub(super) struct Runner<'a> {
+    options: &'a Options,
+    collector: &'a Collector,
+    pub stage: Stage,
+    /// The signs that the ledger has not taken yet.
+    pub log: Log,
+    pub baseline: Baseline,
+    pub basis: Basis,
+    pub rules: Rules,
+    /// No baseline run ended, so only the beginnings of runs are examined. If they show nothing, this is the result.
+    pub endless: Option<HuntError>,
+    pub deadlines: Deadlines,
+    /// The longest of the first runs that ended.
+    pub longest: Duration,
+    /// The hunt's share of a price.
+    pub share: Option<Cost>,
+}
+
+/// The time limit of runs, lowered until this is dropped.
+pub(super) struct LowerLimit<'a> {
+    stage: &'a Stage,
+    usual: Duration,
+}
+
+impl Drop for LowerLimit<'_> {
+    fn drop(&mut self) {
+        self.stage.set_limit(self.usual);
+    }
+}
+
+impl<'a> Runner<'a> {
+    /// A runner that has made no run.
+    pub fn new(
+        (options, collector): (&'a Options, &'a Collector),
+        stage: Stage,
+        deadlines: Deadlines,
+        share: Option<Cost>,
+    ) -> Runner<'a> {
+        let mut rules = Rules::new(options.seed);
+        rules.switch = options.switch;
+        rules.tries = options.tries.unwrap_or(rules.tries);
+        if let Some(runs) = options.runs {
+            (rules.tries, rules.early) = (runs.max(1), false);
+        }
+        Runner {
+            options,
+            collector,
+            baseline: Baseline::assumed(stage.executor(), &Run::default()),
+            stage,
+            log: Log::default(),
+            basis: Basis::Nothing,
+            rules,
+            endless: None,
+            deadlines,
+            longest: Duration::ZERO,
+            share,
+        }
+    }
+
+    pub fn executor(&self) -> Executor<'_> {
+        self.stage.executor().logging(&self.log)
+    }
+
+    pub fn judge(&self) -> Judge<'_> {
+        Judge {
+            executor: self.executor(),
+            baseline: &self.baseline,
+            rules: &self.rules,
+        }
+    }
+
+    /// Whether the baseline runs were made.
+    pub fn has_baseline(&self) -> bool {
+        self.basis == Basis::BaselineRuns
+    }
+
+    /// The hunt's own budget.
+    pub fn budget(&self) -> Option<Duration> {
+        self.options.budget.filter(|_| self.options.runs.is_none())
+    }
+
+    /// Sets the deadline of the next runs. A test's own budget does not stop the urgent ones: its first run, and proofs.
+    pub fn set_deadline(&mut self, is_urgent: bool) {
+        let budget = self.budget().filter(|_| !(is_urgent && self.deadlines.is_in_suite));
+        let deadlines = &mut self.deadlines;
+        let own = budget.and_then(|budget| deadlines.begun.get_or_insert_with(Instant::now).checked_add(budget));
+        deadlines.current = own.into_iter().chain(deadlines.total).min();
+        self.stage.set_deadline(deadlines.current);
+    }
+
+    /// Whether no further run is wanted.
+    pub fn must_stop(&self) -> bool {
+        self.stopper()()
+    }
+
+    /// Asks the same from any thread.
+    pub fn stopper(&self) -> impl Fn() -> bool + Sync + use<'_> {
+        let (stage, collector) = (&self.stage, self.collector);
+        move || stage.stopped() || collector.has_enough()
+    }
+
+    /// The time after which a run that may not end is stopped.
+    pub fn longest_allowed(&self) -> Duration {
+        let of_budget = |budget: Duration| (budget / LARGEST_PART).min(DEFAULT_TIMEOUT);
+        let share = self.budget().map_or(DEFAULT_TIMEOUT, of_budget);
+        share.max(self.longest * SLOWDOWN)
+    }
+
+    /// Sets the time limit of further runs, once the baseline runs are made.
+    pub fn limit_runs(&self) {
+        let patient = (self.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
+        let limit = not_before_share(patient.min(self.longest_allowed()), self.share);
+        if self.has_baseline() {
+            self.stage.set_limit(self.options.limit.unwrap_or(limit));
+        }
+    }
+
+    /// A bug can make many runs endless, as one that corrupts a list does. After a finding, only the first of them gets the full limit.
+    pub fn expect_endless_runs(&self) {
+        let usual = (self.longest * RUNAWAY_FACTOR).max(SLACK);
+        self.stage.set_limit_after_stop(self.options.limit.unwrap_or(usual));
+    }
+
+    pub fn lower_limit(&self, limit: Duration) -> LowerLimit<'_> {
+        let (stage, usual) = (&self.stage, self.stage.limit());
+        stage.set_limit(usual.min(limit));
+        LowerLimit { stage, usual }
+    }
+
+    fn remaining_time(&self) -> Duration {
+        let until = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
+        self.deadlines.current.map_or(Duration::MAX, until)
+    }
+
+    /// Stops runs early enough that the budget has time left for what they showed.
+    pub fn leave_reserve(&self) -> LowerLimit<'_> {
+        let remaining = self.remaining_time();
+        self.lower_limit(match self.endless {
+            Some(_) => remaining / SMALL_PART,
+            None => remaining - reserve(remaining),
+        })
+    }
+
+    /// The limit of the runs that examine a stopped one. The runtime records each observation at once, with the time, so they need
+    /// to last only until soon after the last one.
+    pub fn limit_after(&self, stopped: &Run) -> Duration {
+        let quiet = stopped.records.since_news.unwrap_or(stopped.elapsed);
+        stopped.elapsed.saturating_sub(quiet) * SLOWDOWN + SLACK.min(reserve(self.remaining_time()))
+    }
+}
+
+/// The share cuts a run that is too long, which leaves its test checked. The time limit would leave it incomplete, so it must not come first.
+fn not_before_share(limit: Duration, share: Option<Cost>) -> Duration {
+    let of_share = Duration::from_secs(share.unwrap_or(0).saturating_mul(SLOWEST_MACHINE) / price::SECOND);
+    limit.max(of_share.min(TEST_TIMEOUT))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_large_share_raises_the_time_limit() {
+        let seconds = |share| not_before_share(MIN_LIMIT, share).as_secs();
+        let shares = [None, Some(price::PER_TEST), Some(price::SUITE_POOL), Some(Cost::MAX)];
+        assert_eq!(shares.map(seconds), [10, 10, 30, 300]);
+    }
+}

@@ -1,0 +1,102 @@
+//! Which searches and proofs a program allows. Those that unseen code prevents are named, so that none is left out in silence.
+
+use super::hunter::Hunter;
+use crate::predict::candidate::Candidate;
+use deadheat_model::weak::MemoryModel;
+use deadheat_planner::Traits;
+use deadheat_report::executions::Shortfall;
+use deadheat_report::unproven::{DisabledSearch, SearchKind};
+use deadheat_wire::python::INTERPRETER;
+
+/// The most statements of a program in which all of them can be scheduling points.
+pub(super) const FEW_STATEMENTS: usize = 2048;
+
+/// What a search needs to know when it begins.
+pub(super) fn traits(hunter: &Hunter<'_>) -> Traits {
+    let sites = &hunter.phase.sites;
+    let frees = sites.frees() || sites.has_calls();
+    if !hunter.depth.varies_schedules {
+        return Traits {
+            frees,
+            ..Traits::default()
+        };
+    }
+    let sees_barriers = hidden_barriers(hunter).is_empty();
+    let may_wake = hunter.options.max_spurious > 0 && can_differ(hunter) && sees_barriers;
+    Traits {
+        frees: frees || has_libraries(hunter),
+        has_few_statements: sites.plain_accesses(FEW_STATEMENTS).is_some(),
+        can_read_stale: wants_stale_reads(hunter) && sees_barriers,
+        can_vary_wake_ups: may_wake.then(|| sites.has_weak_atomics()),
+        can_enumerate: cannot_enumerate(hunter).is_none(),
+    }
+}
+
+/// Whether threads of the program enter prebuilt libraries.
+pub(super) fn has_libraries(hunter: &Hunter<'_>) -> bool {
+    hunter.runner.baseline.entered_libraries().next().is_some()
+}
+
+/// Whether only locks and calls of prebuilt libraries were between the accesses of a candidate, in a program that makes such calls.
+pub(super) fn library_may_order(hunter: &Hunter<'_>, candidate: &Candidate) -> bool {
+    !candidate.precise && !candidate.is_ordered && has_libraries(hunter)
+}
+
+/// Whether the hunt looks for runs that end otherwise than the baseline runs, which pass.
+fn can_differ(hunter: &Hunter<'_>) -> bool {
+    let baseline = &hunter.runner.baseline;
+    hunter.depth.varies_schedules && baseline.always_fails().is_none() && !baseline.has_one_schedule()
+}
+
+fn wants_stale_reads(hunter: &Hunter<'_>) -> bool {
+    hunter.options.memory_model != MemoryModel::Sc && can_differ(hunter) && hunter.phase.sites.has_weak_atomics()
+}
+
+/// The code that may order two accesses unseen, so that only a meeting proves a race.
+pub(super) fn hidden_order(hunter: &Hunter<'_>) -> Vec<String> {
+    [hunter.phase.sites.untracked_code(), hunter.phase.limits.unknown_order()].concat()
+}
+
+/// What may be a barrier at any time, so that no run has stale reads.
+fn hidden_barriers(hunter: &Hunter<'_>) -> Vec<String> {
+    let (stage, ended) = (&hunter.runner.stage, hunter.runner.baseline.run.records.ended.as_ref());
+    let mut places = hunter.phase.sites.hidden_barriers();
+    places.extend(ended.filter(|ended| ended.others).map(|_| "a child process".into()));
+    places.extend(stage.program.is_python().then(|| INTERPRETER.into()));
+    places.extend(stage.has_client().then(|| "the client".into()));
+    places
+}
+
+/// Why the executions cannot be enumerated, if that is known before any run for it.
+pub(super) fn cannot_enumerate(hunter: &Hunter<'_>) -> Option<Shortfall> {
+    let baseline = &hunter.runner.baseline;
+    match () {
+        () if !hunter.depth.varies_schedules || hunter.options.functions.is_some() => Some(Shortfall::NotTried),
+        () if baseline.always_fails().is_some() => Some(Shortfall::Failure),
+        () if baseline.is_bounded() => Some(Shortfall::TooLong),
+        () if hunter.runner.stage.has_client() || baseline.run.records.processes.len() > 1 => Some(Shortfall::External),
+        () if !hidden_barriers(hunter).is_empty() => Some(Shortfall::UnseenCode),
+        () => None,
+    }
+}
+
+/// The kinds of search that had to stay off.
+pub(super) fn disabled_searches(hunter: &Hunter<'_>) -> Vec<DisabledSearch> {
+    let mut disabled = Vec::new();
+    let mut add = |search, places: Vec<String>| {
+        disabled.extend(places.into_iter().map(|place| DisabledSearch { search, place }));
+    };
+    if hunter.runner.stage.program.is_python() {
+        add(SearchKind::OutsideExtensions, vec![INTERPRETER.into()]);
+    }
+    if !hunter.runner.baseline.has_one_schedule() {
+        add(SearchKind::UnorderedProofs, hidden_order(hunter));
+    }
+    if wants_stale_reads(hunter) {
+        add(SearchKind::StaleReads, hidden_barriers(hunter));
+        add(SearchKind::StaleReads, hunter.phase.limits.unknown_order());
+    }
+    disabled.sort();
+    disabled.dedup();
+    disabled
+}

@@ -1,0 +1,88 @@
+//! Takes the suppressed entries out of a report, with the failures that a suppressed race causes.
+//!
+//! A suppressed race is tried only here, and only if the hunt has a failure that it may have caused.
+
+use super::archive::Entry;
+use super::claim::{Excuse, State};
+use super::hunter::Hunter;
+use crate::findings::bad_end;
+use crate::findings::describe::Names;
+use crate::predict::candidate::Candidate;
+use deadheat_confirm::Case;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::limits::MAX_EXAMINED;
+use deadheat_model::{FindingKind, Verdict};
+use deadheat_report::{Finding, cause};
+
+/// The suppressed races that are proven, each with its rule.
+#[derive(Default)]
+pub(super) struct SuppressedRaces(Vec<(Finding, String)>);
+
+/// The predicted races that a rule has excused.
+pub(super) fn candidates<'h>(hunter: &'h Hunter<'_>) -> Vec<&'h Candidate> {
+    let excused =
+        (hunter.ledger.races.iter()).filter(|claim| claim.decided == Some(State::Excused(Excuse::Suppressed)));
+    let mut races = Vec::from_iter(excused.map(|claim| &claim.about));
+    races.sort_by_key(|race| (!race.candidate.precise, race.candidate.is_ordered, &race.fingerprint));
+    races.into_iter().map(|race| &race.candidate).collect()
+}
+
+impl SuppressedRaces {
+    /// Takes the suppressed entries out. A proof may have other stacks than were predicted, so each is matched again.
+    pub fn take_from(hunter: &mut Hunter<'_>, names: &mut Names<'_>, entries: &mut Vec<Entry>) -> SuppressedRaces {
+        let mut races = SuppressedRaces::default();
+        entries.retain(|(finding, _)| !races.suppress(hunter, finding));
+        if (entries.iter()).any(|(finding, _)| hunter.ledger.may_follow_suppressed_race(finding)) {
+            races.prove(hunter, names);
+        }
+        entries.retain(|(finding, _)| !races.explain(hunter, finding));
+        races
+    }
+
+    /// Whether a rule suppresses a finding.
+    pub fn suppress(&mut self, hunter: &mut Hunter<'_>, finding: &Finding) -> bool {
+        let rule = hunter.ledger.suppresses(finding);
+        let is_race = finding.verdict > Verdict::Suspected && !finding.accesses.is_empty();
+        (self.0).extend(
+            rule.iter()
+                .filter(|_| is_race)
+                .map(|rule| (finding.clone(), rule.clone())),
+        );
+        rule.is_some()
+    }
+
+    /// Whether one of the races causes this failure. It is then counted under that race's rule.
+    pub fn explain(&self, hunter: &mut Hunter<'_>, failure: &Finding) -> bool {
+        let causes = |(race, _): &&(Finding, String)| {
+            // An exit status says nothing about its cause. A lost update needs a switch inside the racing statement,
+            // which no run made while the race was suppressed, and a gap between two locks is a bug of its own.
+            let is_other_bug =
+                failure.kind == FindingKind::AtomicityViolation || race.orders.first().is_some_and(|order| order.torn);
+            cause::explains(race, failure) || !is_other_bug && bad_end::is_laid(failure, std::slice::from_ref(race))
+        };
+        let race = self.0.iter().find(causes).filter(|_| bad_end::is_mere_end(failure));
+        race.map(|(_, rule)| hunter.ledger.count_suppressed(rule, failure))
+            .is_some()
+    }
+
+    /// Directs runs at the suppressed races, to learn which failures they cause. Nothing is stored, and the user has accepted what
+    /// else these races do, so the runs have no log.
+    fn prove(&mut self, hunter: &Hunter<'_>, names: &mut Names<'_>) {
+        let (runner, mut candidates) = (&hunter.runner, candidates(hunter));
+        candidates.truncate(MAX_EXAMINED);
+        let unordered = hunter.phase.sites.unordered_proves();
+        let (judge, stop) = (runner.judge(), runner.stopper());
+        let tried = (runner.stage.executor()).map(hunter.options.jobs, candidates, &stop, |executor, candidate| {
+            let mut case = Case::new(candidate.targets.clone());
+            case.targets.unordered = unordered;
+            let result = Judge { executor, ..judge }.advance(&mut case, judge.rules.tries, &stop);
+            (candidate, case, result)
+        });
+        for (candidate, case, result) in tried {
+            hunter.notes.or_default(result);
+            let predicted = names.race(candidate, &Case::new(candidate.targets.clone()));
+            let rule = (hunter.options.suppressions.suppresses(&predicted)).filter(|_| case.shown.is_some());
+            self.0.extend(rule.map(|rule| (names.race(candidate, &case), rule)));
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! Collects the signs of runs until a hunt takes them into its ledger.
+//!
+//! A log keeps each sign once, with the few runs that show it best. Parallel jobs have a log each, and those are joined in the order
+//! of the jobs, so the result does not depend on which run ended first.
+
+use crate::outcome::Outcome;
+use crate::outcome::sign::{Sign, signs};
+use crate::outcome::stall::stall_ms;
+use crate::run::output::Output;
+use crate::run::{End, Run, plans};
+use deadheat_model::weak::MemoryModel;
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The most runs that are kept of one sign.
+pub const MAX_EXAMPLES: usize = 4;
+
+/// A run that shows a sign.
+#[derive(Clone, Debug)]
+pub struct Example {
+    /// Its plan.
+    pub plan: Plan,
+    /// The run.
+    pub run: Run,
+}
+
+/// The weakest memory that a run needs, in the order of preference for a report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Staleness {
+    /// It has no stale read.
+    None,
+    /// x86-64 can show its stale reads.
+    OnX86,
+    /// Only weaker processors can.
+    Weaker,
+}
+
+impl Staleness {
+    /// The staleness of a run.
+    pub fn of(plan: &Plan, run: &Run) -> Staleness {
+        let is_tso = (plan.extension.weak.as_ref()).is_some_and(|weak| weak.model == MemoryModel::Tso);
+        match run.records.weak.as_ref().filter(|weak| !weak.choices.is_empty()) {
+            None => Staleness::None,
+            Some(weak) if is_tso || weak.on_x86 => Staleness::OnX86,
+            Some(_) => Staleness::Weaker,
+        }
+    }
+}
+
+impl Example {
+    /// Orders the examples of a sign, the best first. Of two with one rank, the earlier is kept.
+    fn rank(&self, sign: &Sign) -> [u64; 3] {
+        let (plan, records) = (&self.plan, &self.run.records);
+        let hash = records.schedule_hash().unwrap_or(u64::MAX);
+        match sign {
+            Sign::Failure(..) => [Staleness::of(plan, &self.run) as u64, 0, 0],
+            Sign::Stall(..) => [plan.extension.weak.is_some().into(), stall_ms(&self.run), hash],
+            // Heap blocks have no names in a detection run, and a plan that replays switches is as long as its run.
+            Sign::Misuse(..) => {
+                let is_poor = !matches!(plan.mode, Mode::Confirm(_)) || matches!(plan.policy, Policy::Replay { .. });
+                let has_no_end = records.ended.is_none();
+                [
+                    u64::from(is_poor) + 2 * u64::from(has_no_end),
+                    records.switches.count() as u64,
+                    hash,
+                ]
+            }
+            Sign::Overdue => [records.snapshot.is_none().into(), 0, 0],
+            Sign::DoubleFree | Sign::FreedAccesses(_) | Sign::BaselineUse(..) => [0; 3],
+        }
+    }
+}
+
+/// One sign, and the runs that have shown it.
+#[derive(Clone, Debug)]
+pub struct Sighting {
+    /// The sign.
+    pub sign: Sign,
+    /// Whether a search has shown it. Otherwise only the runs that prove or explain something else have.
+    pub is_sought: bool,
+    /// The best runs, in order.
+    pub examples: Vec<Arc<Example>>,
+    /// The number of the first run that showed it, from 1.
+    pub first_run: u64,
+    /// The number of runs under the plan of the baseline that showed it.
+    pub baseline_runs: u32,
+}
+
+impl Sighting {
+    /// Adds a later sighting of the same sign.
+    pub fn merge(&mut self, later: Sighting) {
+        self.baseline_runs += later.baseline_runs;
+        // The proof of a failure follows the schedule that a search has found.
+        if later.is_sought != self.is_sought && !matches!(self.sign, Sign::Misuse(..)) {
+            if self.is_sought {
+                return;
+            }
+            self.examples.clear();
+        }
+        self.is_sought |= later.is_sought;
+        let capacity = match self.sign {
+            Sign::Stall(..) => MAX_EXAMPLES,
+            Sign::Misuse(..) => MAX_EXAMPLES / 2,
+            _ => 1,
+        };
+        for example in later.examples {
+            let rank = example.rank(&self.sign);
+            if let Err(at) = self
+                .examples
+                .binary_search_by_key(&rank, |known| known.rank(&self.sign))
+            {
+                self.examples.insert(at, example);
+                self.examples.truncate(capacity);
+            }
+        }
+    }
+}
+
+/// What a script can see of a run that passed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Visible {
+    /// How it ended.
+    pub end: End,
+    /// Its standard output and standard error, or nothing if no script reads them.
+    pub outputs: [Output; 2],
+    /// The hashes of the files that it has written and left behind, if a script may read them.
+    pub files: BTreeMap<PathBuf, u64>,
+}
+
+/// The runs that have passed.
+#[derive(Debug, Default)]
+pub struct Passed {
+    /// Whether any has.
+    pub any: bool,
+    /// Whether a detection run has.
+    pub with_detection: bool,
+    /// The first two that a script could tell apart, each with its plan and the hash of its schedule.
+    pub visible: Vec<(Visible, Plan, u64)>,
+}
+
+impl Passed {
+    /// Adds later runs.
+    pub fn merge(&mut self, later: Passed) {
+        self.any |= later.any;
+        self.with_detection |= later.with_detection;
+        for new in later.visible {
+            if self.visible.len() < 2 && self.visible.iter().all(|known| known.0 != new.0) {
+                self.visible.push(new);
+            }
+        }
+    }
+}
+
+/// The contents of a log.
+#[derive(Debug, Default)]
+#[must_use]
+pub struct Entries {
+    /// The number of runs.
+    pub runs: u64,
+    /// Their signs, in the order in which they were first shown.
+    pub sightings: Vec<Sighting>,
+    /// Those that passed.
+    pub passed: Passed,
+}
+
+impl Entries {
+    fn add(&mut self, sighting: Sighting) {
+        match self
+            .sightings
+            .iter_mut()
+            .find(|known| known.sign.is_same(&sighting.sign))
+        {
+            Some(known) => known.merge(sighting),
+            None => self.sightings.push(sighting),
+        }
+    }
+
+    fn add_signs(&mut self, plan: &Plan, run: &Run, is_sought: bool) {
+        let signs = signs(plan, run);
+        if signs.is_empty() {
+            return;
+        }
+        let baseline = Plan {
+            poison: plan.poison,
+            extension: plan.extension.clone(),
+            ..plans::baseline()
+        };
+        let example = Arc::new(Example {
+            plan: plan.clone(),
+            run: run.clone(),
+        });
+        for (at, sign) in signs.iter().enumerate() {
+            let is_first = !signs[..at].iter().any(|earlier| earlier.is_same(sign));
+            self.add(Sighting {
+                sign: sign.clone(),
+                is_sought,
+                examples: vec![example.clone()],
+                first_run: self.runs,
+                baseline_runs: u32::from(is_first && !is_sought && *plan == baseline),
+            });
+        }
+    }
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Log(Mutex<Entries>);
+
+impl Log {
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a run that was just made. `visible` is called only if it has passed.
+    pub fn add_run(&self, plan: &Plan, run: &Run, visible: impl FnOnce() -> Option<Visible>) {
+        let mut entries = self.entries();
+        entries.runs += 1;
+        entries.add_signs(plan, run, false);
+        if Outcome::of(run) == Outcome::Exit(0) && !run.records.ended_early {
+            let hash = run.records.schedule_hash().unwrap_or(0);
+            entries.passed.merge(Passed {
+                any: true,
+                with_detection: plan.mode.detects(),
+                visible: Vec::from_iter(visible().map(|visible| (visible, plan.clone(), hash))),
+            });
+        }
+    }
+
+    /// Adds the signs of a run as those that a search has shown.
+    pub fn submit(&self, plan: &Plan, run: &Run) {
+        self.entries().add_signs(plan, run, true);
+    }
+
+    /// Adds the entries of later runs.
+    pub fn append(&self, later: Entries) {
+        let mut entries = self.entries();
+        for mut sighting in later.sightings {
+            sighting.first_run += entries.runs;
+            entries.add(sighting);
+        }
+        entries.runs += later.runs;
+        entries.passed.merge(later.passed);
+    }
+
+    /// Empties the log.
+    pub fn take(&self) -> Entries {
+        std::mem::take(&mut self.entries())
+    }
+}

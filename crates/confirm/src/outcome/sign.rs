@@ -1,0 +1,136 @@
+//! Reads what a run has shown. Every controlled run passes through [`signs`], whichever search or proof has made it.
+//!
+//! Races and lock cycles are not read here. They are predictions of the detector, which need the program's sites for a name.
+
+use crate::outcome::bad_end::BadEnd;
+use crate::outcome::freed_use::{self, Code, FreedUsePlace, code};
+use crate::outcome::stall::is_stalled_failure;
+use crate::outcome::{Outcome, failed_checks};
+use crate::run::Run;
+use deadheat_model::{HarmKind, MisuseKind};
+use deadheat_wire::plan::{Mode, Plan};
+use deadheat_wire::record::Misuse;
+use std::collections::BTreeSet;
+
+/// The return addresses by which two misuses are told apart.
+const MISUSE_FRAMES: usize = 4;
+
+/// Something that a run has shown, and that a hunt must prove or excuse.
+#[derive(Clone, Debug)]
+pub enum Sign {
+    /// A crash, a failed check, a deadlock, a hang, or a use of a freed block that the baseline runs lack.
+    Failure(BadEnd, Variant),
+    /// A check that failed after a long stall.
+    Stall(BadEnd, Variant),
+    /// The run was stopped long after other runs had ended.
+    Overdue,
+    /// A detection run saw a block freed twice. It has no quarantine, so it cannot be sure.
+    DoubleFree,
+    /// A detection run saw the code at these addresses access freed blocks. Its checks are merged and hoisted, so it cannot be sure.
+    FreedAccesses(BTreeSet<u64>),
+    /// A use of a freed block that the default schedule shows too.
+    BaselineUse(HarmKind, FreedUsePlace),
+    /// A misuse of synchronisation at these return addresses.
+    Misuse(MisuseKind, Vec<u64>),
+}
+
+/// Separates the bugs that end in the same way: deadlocks by where their threads wait, and exit statuses by their failed check.
+/// One bug can have several variants.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Variant {
+    waits: BTreeSet<Code>,
+    check: Option<String>,
+}
+
+impl Variant {
+    fn of(run: &Run, outcome: &Outcome) -> Variant {
+        let records = &run.records;
+        let deadlock = records.deadlock.iter().map(|stuck| (stuck.process, &stuck.threads));
+        // The stack of a thread that spins differs from run to run.
+        let hang = records.hang.iter().filter(|_| records.has_stalled());
+        let hang = hang.map(|stuck| (stuck.process, &stuck.threads));
+        let mut waits = BTreeSet::new();
+        for (process, threads) in deadlock.chain(hang) {
+            // The innermost frames often belong to a wrapper that all waits share.
+            let frames = threads.iter().flat_map(|thread| &thread.stack);
+            waits.extend(frames.map(|address| code(*address, records, process)));
+        }
+        let has_no_place = matches!(outcome, Outcome::Exit(_) | Outcome::Check(_));
+        let check = has_no_place.then(|| failed_checks::announced(run).into_iter().next());
+        Variant {
+            waits,
+            check: check.flatten(),
+        }
+    }
+}
+
+impl Sign {
+    /// The sign of one misuse. Where no call is to blame, it is named by the call that took the object.
+    pub fn of_misuse(misuse: &Misuse) -> Sign {
+        let stack = match misuse.stack.is_empty() {
+            true => &misuse.taken,
+            false => &misuse.stack,
+        };
+        Sign::Misuse(misuse.kind, stack.iter().take(MISUSE_FRAMES).copied().collect())
+    }
+
+    /// Whether two runs end with the same variant of one failure.
+    pub fn is_same_failure(a: &Run, b: &Run) -> bool {
+        let variant = |run: &Run| Variant::of(run, &Outcome::of(run));
+        BadEnd::of(a).same_cause(&BadEnd::of(b)) && variant(a) == variant(b)
+    }
+
+    /// The failure, if the sign is one.
+    pub fn end(&self) -> Option<&BadEnd> {
+        match self {
+            Sign::Failure(end, _) | Sign::Stall(end, _) => Some(end),
+            _ => None,
+        }
+    }
+
+    /// Whether it is a misuse that POSIX allows, and that only gets a note.
+    pub fn is_hazard(&self) -> bool {
+        matches!(self, Sign::Misuse(kind, _) if kind.is_hazard())
+    }
+
+    /// Whether one proof serves both.
+    pub fn is_same(&self, other: &Sign) -> bool {
+        match (self, other) {
+            (Sign::Failure(a, x), Sign::Failure(b, y)) | (Sign::Stall(a, x), Sign::Stall(b, y)) => a.same(b) && x == y,
+            (Sign::Overdue, Sign::Overdue) | (Sign::DoubleFree, Sign::DoubleFree) => true,
+            (Sign::FreedAccesses(a), Sign::FreedAccesses(b)) => a == b,
+            (Sign::BaselineUse(a, x), Sign::BaselineUse(b, y)) => (a, x) == (b, y),
+            (Sign::Misuse(a, x), Sign::Misuse(b, y)) => (a, x) == (b, y),
+            _ => false,
+        }
+    }
+}
+
+/// The signs of a run under this plan.
+pub fn signs(plan: &Plan, run: &Run) -> Vec<Sign> {
+    let records = &run.records;
+    let mut signs = Vec::from_iter(records.misuses.iter().map(|misuse| Sign::of_misuse(misuse)));
+    for used in &records.baseline_uses {
+        let (kind, place) = freed_use::key(used, records);
+        signs.push(Sign::BaselineUse(kind, place));
+    }
+    signs.extend(records.freed_twice.then_some(Sign::DoubleFree));
+    // A run that tests a remedy has a lock or an atomic region that the program lacks, and can be stuck because of it.
+    let tests_remedy = plan.extension.third.added_lock.is_some() || plan.extension.third.atomic_region.is_some();
+    signs.extend((run.is_overdue && !tests_remedy).then_some(Sign::Overdue));
+    let lists_accesses = matches!(plan.mode, Mode::Statements { .. }) && plan.extension.second.keeps_freed_blocks;
+    let outcome = Outcome::of(run);
+    if lists_accesses && !records.freed_uses.is_empty() {
+        let addresses = records.freed_uses.iter().filter_map(|used| used.stack.first());
+        signs.push(Sign::FreedAccesses(addresses.copied().collect()));
+    } else if outcome.as_harm().is_some() && !(tests_remedy && matches!(outcome, Outcome::Deadlock | Outcome::Hang)) {
+        let (end, variant) = (BadEnd::of(run), Variant::of(run, &outcome));
+        match is_stalled_failure(run) {
+            // A program cannot be expected to meet its deadlines if the plan makes every wait long.
+            true if plan.extension.third.min_wait_ns > 0 => {}
+            true => signs.push(Sign::Stall(end, variant)),
+            false => signs.push(Sign::Failure(end, variant)),
+        }
+    }
+    signs
+}

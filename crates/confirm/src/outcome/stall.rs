@@ -1,0 +1,81 @@
+//! Recognises the runs that failed a check after threads had stalled for long.
+
+use crate::outcome::{Outcome, failed_checks};
+use crate::run::{End, Run};
+use deadheat_model::HarmKind;
+use deadheat_wire::record::EndKind;
+
+/// The longest stall, in nanoseconds, that a program has to tolerate. A failed check that needs more is a timing assumption.
+pub const TOLERATED_NS: u64 = 10_000_000;
+/// The operations around a sleep take time too, which must not turn a sleep of 10 ms into a long stall.
+const SLACK_NS: u64 = 100_000;
+const MILLISECOND: u64 = 1_000_000;
+
+/// Words with which a program's own check macro explains an `abort`, in lower case, and the lines that they are sought in.
+const CHECK_WORDS: [&str; 6] = ["assert", "check", "expect", "fail", "timeout", "timed out"];
+const CHECK_LINES: usize = 64;
+/// Words of the C library's messages about damaged memory.
+const CORRUPTION_WORDS: [&str; 5] = ["malloc", "free()", "corrupt", "glibc", "detected ***"];
+
+/// The nanoseconds for which threads of a run stalled, in the process with the most.
+pub fn stall_ns(run: &Run) -> u64 {
+    let ends = run.records.ended.iter().chain(&run.records.children);
+    ends.map(|end| end.hurried_ns).max().unwrap_or(0)
+}
+
+/// Whether threads stalled for longer than a program has to tolerate.
+pub fn has_long_stall(run: &Run) -> bool {
+    stall_ns(run) > TOLERATED_NS + SLACK_NS
+}
+
+/// The stall of a run in whole milliseconds. A long one is never rounded down to a tolerated one.
+pub fn stall_ms(run: &Run) -> u64 {
+    let least = u64::from(has_long_stall(run)) * (TOLERATED_NS / MILLISECOND + 1);
+    (stall_ns(run).saturating_add(MILLISECOND / 2) / MILLISECOND).max(least)
+}
+
+/// Whether a run failed a check after a long stall.
+pub fn is_stalled_failure(run: &Run) -> bool {
+    has_long_stall(run) && fails_check(run)
+}
+
+/// The same, or the check has failed because some threads were in a deadlock.
+pub fn needs_stall(run: &Run) -> bool {
+    let has_failed_check = Outcome::of(run) == Outcome::Deadlock && run.end == End::Signal(libc::SIGABRT);
+    is_stalled_failure(run) || has_failed_check && has_long_stall(run)
+}
+
+/// Whether the program or its oracle decided that a run has failed, as opposed to a crash, a memory error or a deadlock.
+fn fails_check(run: &Run) -> bool {
+    let outcome = Outcome::of(run);
+    // A test runner turns the crash of a child into an exit status.
+    let signal = run.records.worst_end().and_then(|end| match end.how {
+        EndKind::Signal(signal) => Some(signal),
+        _ => None,
+    });
+    // A framework that jumps out of a failed check leaves threads and objects behind, and the crash only follows from that.
+    if matches!(outcome, Outcome::Signal { .. } | Outcome::Abort) && failed_checks::has_message(run) {
+        return true;
+    }
+    if signal.is_some_and(|signal| ![libc::SIGABRT, libc::SIGALRM].contains(&signal)) {
+        return false;
+    }
+    let stderr = run.stderr.text();
+    let has_word = |line: &str, words: &[&str]| words.iter().any(|word| line.to_lowercase().contains(word));
+    let last_lines = || stderr.lines().rev().filter(|line| !line.trim().is_empty());
+    let is_corrupted = signal == Some(libc::SIGABRT) && last_lines().take(1).any(|l| has_word(l, &CORRUPTION_WORDS));
+    // A check that throws or returns early destroys the `std::thread` that the test has not joined yet.
+    let leaves_thread =
+        stderr.contains("terminate called without an active exception") && !stderr.contains("virtual method called");
+    outcome.as_harm().is_some_and(|harm| match harm.kind {
+        HarmKind::Panic | HarmKind::UncaughtException => true,
+        HarmKind::Assertion | HarmKind::ExitStatus | HarmKind::Check => !is_corrupted,
+        HarmKind::Abort if leaves_thread => true,
+        HarmKind::Abort => !is_corrupted && last_lines().take(CHECK_LINES).any(|line| has_word(line, &CHECK_WORDS)),
+        // `alarm` is the time limit of many tests.
+        HarmKind::Signal => matches!(outcome, Outcome::Signal { signal, .. } if signal == libc::SIGALRM),
+        HarmKind::Deadlock | HarmKind::Hang | HarmKind::Sanitizer | HarmKind::UseAfterFree | HarmKind::DoubleFree => {
+            false
+        }
+    })
+}

@@ -1,0 +1,232 @@
+//! Proves the signs of runs: failures, uses of freed blocks, and misuses of synchronisation.
+//!
+//! The plan of a run says how it differs from a plain one, and so what its proof has to try first.
+
+use crate::outcome::Outcome;
+use crate::outcome::bad_end::BadEnd;
+use crate::outcome::freed_use;
+use crate::outcome::log::Example;
+use crate::outcome::sign::Sign;
+use crate::outcome::stall::is_stalled_failure;
+use crate::run::plans::{self, recorded_schedule};
+use crate::run::{Run, RunError};
+use crate::stage::Executor;
+use crate::verdict::hang;
+use crate::verdict::judge::Judge;
+use crate::verdict::proof::{Proof, repeat};
+use crate::verdict::weak::choices;
+use deadheat_model::{Evidence, Harm, HarmKind};
+use deadheat_wire::plan::{Mode, Plan, Targets};
+use deadheat_wire::record::EndKind;
+
+/// A proven failure that is attributed to no race.
+#[derive(Clone, Debug)]
+pub struct ProvenFailure {
+    /// How the run ended.
+    pub outcome: Outcome,
+    /// The same, as a report names it.
+    pub harm: Harm,
+    /// The execution.
+    pub proof: Proof,
+}
+
+impl ProvenFailure {
+    /// The failure that a proof ends with, if it has one.
+    pub fn of(proof: Proof) -> Option<ProvenFailure> {
+        let outcome = Outcome::of(&proof.run);
+        Some(ProvenFailure {
+            harm: outcome.as_harm()?,
+            outcome,
+            proof,
+        })
+    }
+
+    /// How and where the run ended.
+    pub fn end(&self) -> BadEnd {
+        BadEnd::of(&self.proof.run)
+    }
+}
+
+/// The proof of how a run ends. A hang must also last under a larger bound.
+pub fn happened(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<Option<Proof>, RunError> {
+    // The threads of a parent go on in real time while its child works, so only the schedule of the child that fails must repeat.
+    let failed_child = |run: &Run| {
+        let children = run.records.children.iter();
+        let failed = children.filter(|child| matches!(child.how, EndKind::Deadlock | EndKind::Signal(_)));
+        failed.map(|child| child.schedule_hash).min()
+    };
+    let is_hang = Outcome::of(run) == Outcome::Hang;
+    let child_fails_again = |again: &Run| {
+        let has_same_child = failed_child(run).is_some_and(|hash| failed_child(again) == Some(hash));
+        has_same_child && !is_hang && BadEnd::of(again).same(&BadEnd::of(run))
+    };
+    let proof = repeat(executor, plan, run)?.and_then(|repeated| repeated.proof(Evidence::Happened, child_fails_again));
+    match proof {
+        Some(_) if is_hang && hang::lasts(executor, plan, run)? != Some(true) => Ok(None),
+        proof => Ok(proof),
+    }
+}
+
+/// The mode of a run without detection that sees every second `free` and every fault in a freed block.
+fn plain_mode() -> Mode {
+    plans::baseline().mode
+}
+
+impl Judge<'_> {
+    /// Hands the signs of a search's run to the log. A check that failed after a long stall may hide the same failure without one,
+    /// so such a plan is run again with its stalls limited.
+    pub fn submit(&self, plan: &Plan, run: &Run) -> Result<(), RunError> {
+        self.executor.submit(plan, run);
+        let may_stall = plan.extension.second.stall_limit.is_none() && plan.extension.third.min_wait_ns == 0;
+        if may_stall && is_stalled_failure(run) && self.baseline.harm(&Outcome::of(run)).is_some() {
+            let limited = self.limited(plan, self.stall_limit(run));
+            if let Some(again) = self.executor.try_run(&limited)? {
+                self.executor.submit(&limited, &again);
+            }
+        }
+        Ok(())
+    }
+
+    /// How a run's end counts as a failure. A deadlock or a hang is one although the baseline runs show it too.
+    pub fn harm(&self, run: &Run) -> Option<Harm> {
+        match Outcome::of(run) {
+            _ if freed_use::waits_in_freed_block(&run.records) => None,
+            outcome @ Outcome::Deadlock => outcome.as_harm(),
+            outcome @ Outcome::Hang if run.records.has_stalled() || self.baseline.must_end => outcome.as_harm(),
+            outcome => self.baseline.harm(&outcome),
+        }
+    }
+
+    /// The failure of this run, if it has one that repeats and needs no long stall.
+    fn failure(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        let Some(harm) = self.harm(run).filter(|_| !is_stalled_failure(run)) else {
+            return Ok(None);
+        };
+        let failure = happened(self.executor, plan, run)?.and_then(ProvenFailure::of);
+        Ok(failure.map(|failure| ProvenFailure { harm, ..failure }))
+    }
+
+    fn failure_under(&self, plan: &Plan) -> Result<Option<ProvenFailure>, RunError> {
+        let run = self.executor.try_run(plan)?;
+        run.map_or(Ok(None), |run| self.failure(plan, &run))
+    }
+
+    /// Proves a [`Sign::Failure`]. The result may end in another way, since a use of a freed block is reported as that.
+    pub fn prove_failure(&self, Example { plan, run }: &Example) -> Result<Option<ProvenFailure>, RunError> {
+        if !choices(run).is_empty() {
+            return self.prove_with_fewest_stale_reads(plan, run);
+        }
+        let may_follow_free = self.harm(run).is_some_and(|harm| {
+            use HarmKind::{Abort, Deadlock, Hang, Signal};
+            matches!(harm.kind, Signal | Abort | Deadlock | Hang)
+        });
+        let better = if plan.extension.reuses_blocks {
+            self.failure_under(&with_reuse(plan, false))?
+        } else if plan.mode.detects() && may_follow_free {
+            self.prove_freed_use(plan, run)?
+        } else {
+            None
+        };
+        better.map_or_else(|| self.failure(plan, run), |failure| Ok(Some(failure)))
+    }
+
+    /// Proves the failure of a detection run without its detecting bodies. They have larger frames, and no quarantine.
+    pub fn prove_without_detection(&self, Example { plan, run }: &Example) -> Result<Option<ProvenFailure>, RunError> {
+        let (plain, default) = (self.plain_plan(plan, run), &self.baseline.fifo_plan);
+        for plan in [with_reuse(default, true), plain.clone(), with_reuse(&plain, true)] {
+            if let Some(failure) = self.failure_under(&plan)? {
+                return Ok(Some(failure));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The plan of a run without detection that has the schedule of this one.
+    fn plain_plan(&self, plan: &Plan, run: &Run) -> Plan {
+        let schedule = recorded_schedule(plan, &run.records);
+        self.rules.plan.scheduled(plain_mode(), schedule)
+    }
+
+    /// Proves a use of a freed block under the schedule of a detection run, in a run that has the quarantine.
+    pub fn prove_freed_use(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        let plan = self.plain_plan(plan, run);
+        self.freed_use_in(&plan, &self.executor.run(&plan)?)
+    }
+
+    /// The use of a freed block in this run, if it repeats.
+    pub(super) fn freed_use_in(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        match Outcome::of(run) {
+            Outcome::FreedUse { .. } => self.failure(plan, run),
+            _ => Ok(None),
+        }
+    }
+
+    /// The plan of a run that watches these statements, with the schedule and the stale reads of this one.
+    pub fn watching(&self, plan: &Plan, run: &Run, targets: Targets) -> Plan {
+        Plan {
+            mode: Mode::Confirm(targets),
+            policy: recorded_schedule(plan, &run.records).policy,
+            functions: None,
+            poison: self.rules.plan.poison,
+            ..plan.clone()
+        }
+    }
+
+    fn prove_with_fewest_stale_reads(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        let atomics = Targets {
+            atomics: true,
+            ..Targets::default()
+        };
+        // With the quarantine, the same bug may end in another way.
+        let fails = |run: &Run| self.harm(run).is_some() && !is_stalled_failure(run);
+        let end = BadEnd::of(run);
+        let fails_alike = |run: &Run| BadEnd::of(run).same(&end) && !is_stalled_failure(run);
+        let fewest = match self.with_fewest(&self.watching(plan, run, atomics), choices(run), &fails)? {
+            None => self.with_fewest(plan, choices(run), &fails_alike)?,
+            fewest => fewest,
+        };
+        fewest.map_or(Ok(None), |(plan, run)| self.failure(&plan, &run))
+    }
+
+    /// Proves a [`Sign::BaselineUse`]. The run of the result has only that use.
+    pub fn prove_baseline_use(&self, sign: &Sign, example: &Example) -> Result<Option<ProvenFailure>, RunError> {
+        let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
+        let uses = |run: &Run| {
+            let mut uses = run.records.baseline_uses.clone();
+            uses.retain(|used| {
+                let (kind, place) = freed_use::key(used, &run.records);
+                sign.is_same(&Sign::BaselineUse(kind, place))
+            });
+            uses
+        };
+        let repeated = repeat(self.executor, &plan, &run)?.filter(|repeated| !uses(&repeated.again).is_empty());
+        let proof = repeated.and_then(|repeated| repeated.proof(Evidence::Happened, |_| true));
+        Ok(proof.and_then(|mut proof| {
+            proof.run.records.freed_uses = uses(&proof.run);
+            ProvenFailure::of(proof)
+        }))
+    }
+
+    /// Proves a [`Sign::Misuse`].
+    pub fn prove_misuse(&self, sign: &Sign, example: &Example) -> Result<Option<Proof>, RunError> {
+        let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
+        let shows = |run: &Run| (run.records.misuses.iter()).any(|misuse| sign.is_same(&Sign::of_misuse(misuse)));
+        let repeated = repeat(self.executor, &plan, &run)?.filter(|repeated| shows(&run) && shows(&repeated.again));
+        Ok(repeated.and_then(|repeated| repeated.proof(Evidence::Happened, shows)))
+    }
+
+    /// Makes a run that follows a [`Sign::Overdue`] as far as it came, and then lets no thread starve. Its signs go to the log.
+    pub fn continue_overdue(&self, Example { plan, run }: &Example) -> Result<Run, RunError> {
+        let mut plan = plans::continued_fairly(plan, run);
+        plan.extension.second.max_steps = 0;
+        let run = self.executor.run(&plan)?;
+        self.submit(&plan, &run)?;
+        Ok(run)
+    }
+}
+
+fn with_reuse(plan: &Plan, reuses_blocks: bool) -> Plan {
+    let mut plan = plan.clone();
+    plan.extension.reuses_blocks = reuses_blocks;
+    plan
+}
