@@ -47,7 +47,7 @@ pub enum Extent {
     Confirm(Vec<String>),
     /// The own runs of a verification: one with the schedule of the old finding, and directed runs at [`Options::warnings`].
     Verify {
-        /// That schedule.
+        /// The plan of the run that showed the old finding.
         schedule: Box<Plan>,
         /// The runs end after this many scheduling points; 0 if they do not.
         max_steps: u64,

@@ -12,7 +12,7 @@ use deadheat_wire::plan::{Mode, Plan};
 use deadheat_wire::record::Misuse;
 use std::collections::BTreeSet;
 
-/// The return addresses by which two misuses are told apart.
+/// The number of stack frames that distinguish two misuses.
 const MISUSE_FRAMES: usize = 4;
 
 /// Something that a run has shown, and that a hunt must prove or excuse.

@@ -20,7 +20,7 @@ use deadheat_wire::plan::Plan;
 /// A finding, and the execution that shows it.
 pub(super) type Entry = (Finding, Option<Execution>);
 
-/// See the module.
+/// The store, with the input and the options under which one hunt reads and writes it.
 #[derive(Clone, Copy)]
 pub(super) struct Archive<'a> {
     pub store: &'a Store,
@@ -63,7 +63,7 @@ impl Archive<'_> {
         all.find(|stored| !stored.is_empty()).unwrap_or_default()
     }
 
-    /// Those of the stored candidates and cycles that have one of these labels, or all if there is no label.
+    /// Returns the stored candidates and cycles that have one of these labels, or all of them if no label is given.
     pub fn labelled(
         &self,
         stored: Vec<Stored>,

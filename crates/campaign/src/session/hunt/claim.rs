@@ -22,7 +22,7 @@ pub(super) enum ClaimId {
 /// What has become of a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// It has not had its proof or all its directed runs.
+    /// The claim has not had its proof or all its directed runs.
     Open,
     Proven,
     /// The finding of another claim covers it.
@@ -42,17 +42,17 @@ pub(super) enum Excuse {
     OtherSearch,
     /// A hand-off orders the accesses, and the search has tested every edge.
     HandOff,
-    /// It is only a prediction, and none of its directed runs has shown it.
+    /// The claim is only a prediction, and none of its directed runs has shown it.
     NeverMet,
     /// The baseline runs end in the same way.
     InBaselineRuns,
-    /// It is a misuse that POSIX allows.
+    /// The claim is about a misuse that POSIX allows.
     Hazard,
-    /// It is a further failure of a test that another failure fails.
+    /// Another proven failure already fails the test.
     TestFailsAlready,
     /// An exact run has not shown what a detection run suspected, or a run that seemed endless has ended.
     Refuted,
-    /// It is a check that failed after a long stall, and whose run did not repeat.
+    /// A check failed after a long stall, and that run did not repeat.
     LongStall,
 }
 
@@ -60,9 +60,9 @@ pub(super) enum Excuse {
 #[derive(Debug)]
 pub(super) struct Claim<T> {
     pub about: T,
-    /// Its state, unless that follows from its directed runs.
+    /// The state of the claim, unless that follows from its directed runs.
     pub decided: Option<State>,
-    /// Its finding gives the hunt a failing exit status, whatever else is found.
+    /// Whether the claim's finding gives the hunt a failing exit status, whatever else is found.
     pub fails_test: bool,
     /// The schedule hash of the proof that has had its minimisation, and whether that had a failure.
     pub explained: Option<(u64, bool)>,
@@ -177,11 +177,11 @@ impl Topic for Cycle {
 /// How the failure of a sign is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reported {
-    /// Its schedule causes it.
+    /// The schedule causes the failure.
     Failure,
     /// The program has it under the default schedule, and no other schedule is known to avoid it.
     Crash,
-    /// It is a timing assumption, unless a further search shows it without a long stall.
+    /// The failure is a timing assumption, unless a further search shows it without a long stall.
     Assumption,
 }
 

@@ -103,7 +103,7 @@ fn prove_failure(hunter: &mut Hunter<'_>, index: usize, example: &Example) -> Re
     if let Some(failure) = proven.as_mut().filter(|_| is_of_baseline) {
         with_minimiser(hunter, |minimiser| minimisation::shortened(minimiser, failure))?;
     }
-    // Until it is shown to last, a hang may be a long computation. If that ends badly, it has a sign of its own.
+    // A hang may be a long computation until a longer run confirms it. If that run fails, its failure gets its own claim.
     let has_ended =
         proven.is_none() && outcome == Outcome::Hang && hang::lasts(judge.executor, plan, run)? == Some(false);
     let otherwise = match has_ended {
