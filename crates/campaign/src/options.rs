@@ -191,7 +191,7 @@ impl Options {
     /// A hash of all that decides what a search finds, beside the program, its input and the effort.
     pub fn search_settings(&self) -> String {
         // Raise it when the planner or the detector finds more than before.
-        const SEARCH_VERSION: u32 = 12;
+        const SEARCH_VERSION: u32 = 13;
         let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
         let search = (
             self.runs,

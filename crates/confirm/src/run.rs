@@ -148,11 +148,16 @@ pub struct Run {
     pub objection: Option<String>,
     /// What the test's harness says, if it has rules that could decide against the exit status.
     pub judgement: Option<Judgement>,
-    /// It was stopped or cut, and had gone on for far longer than the runs that ended.
+    /// The run was killed, or it was stopped or cut after far longer than the runs that ended.
     pub is_overdue: bool,
 }
 
 impl Run {
+    /// Whether the kernel or another process has killed the program, as happens to one that uses up the memory.
+    pub fn was_killed(&self) -> bool {
+        self.end == End::Stopped(StopReason::Killed)
+    }
+
     /// Whether it did not exit with status 0, and the test's harness passes or skips it all the same.
     pub fn is_excused(&self) -> bool {
         self.end != End::Exit(0) && matches!(self.judgement, Some(Judgement::Passed | Judgement::Skipped))

@@ -49,7 +49,7 @@ use crate::run::records::Records;
 use crate::run::scratch::{Input, Scratch};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::python;
-use deadheat_wire::record::{Module, Notice};
+use deadheat_wire::record::{EndKind, Module, Notice};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -373,7 +373,7 @@ impl Stage {
         }
         // The end of the budget also cuts ordinary runs.
         let is_stuck = !self.past_deadline() || micros / STUCK_FACTOR > self.longest_micros.load(Ordering::Relaxed);
-        run.is_overdue = run.end == End::Stopped(StopReason::TimeLimit) && is_stuck;
+        run.is_overdue = run.end == End::Stopped(StopReason::TimeLimit) && is_stuck || run.was_killed();
         self.note_usage(&run);
         self.note_variables(&run.records);
         let limit = given.extension.third.max_cost;
@@ -383,7 +383,7 @@ impl Stage {
         }
         // The runtime notes how a run ends; where it gives up before it can, its exit status alone tells.
         let refused = match &run.records.ended {
-            Some(ended) => ended.how == deadheat_wire::record::EndKind::Refused,
+            Some(ended) => ended.how == EndKind::Refused,
             None => run.end == End::Exit(REFUSED) && run.stderr.text().contains("deadheat: "),
         };
         // A framework that jumps out of a failed check in another thread leaves two threads on one stack, with the runtime's frames.
@@ -503,6 +503,10 @@ impl Stage {
             None => Records::default(),
         };
         self.know_modules(&records.modules);
+        let has_killed_itself = (records.ended.as_ref()).is_some_and(|ended| ended.how == EndKind::Signal(libc::SIGKILL));
+        if has_killed_itself && end == End::Stopped(StopReason::Killed) {
+            end = End::Signal(libc::SIGKILL);
+        }
         let trace = plan
             .and_then(|p| p.symbolic.as_ref())
             .and_then(|_| traced::read(&place.directory).ok());

@@ -281,23 +281,6 @@ fn hazards_are_notes_with_their_places() {
 }
 
 #[test]
-fn harmless_atomicity_candidates_are_listed_on_request() {
-    const TWICE: &str = "#include <pthread.h>\npthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER; int n;\n\
-        void *twice(void *a) { pthread_mutex_lock(&m); n++; pthread_mutex_unlock(&m);\n\
-        pthread_mutex_lock(&m); n--; pthread_mutex_unlock(&m); return a; }\n\
-        int main() { pthread_t t; pthread_create(&t, 0, twice, 0); twice(0); pthread_join(t, 0); return n; }\n";
-    let place = Place::new("harmless-atomicity");
-    place.build("twice", TWICE);
-    let (status, told) = place.run(&["hunt", "--runs", "4", "--", "./twice"]);
-    assert!(
-        status == 0 && !told.contains("twice.c:4"),
-        "{told}"
-    );
-    let (status, told) = place.run(&["hunt", "--runs", "4", "--suspected", "--", "./twice"]);
-    assert!(status == 0 && told.contains("in twice at twice.c:4"), "{told}");
-}
-
-#[test]
 fn a_story_says_for_how_long_threads_must_stall() {
     const SLEEPS: &str = "#include <pthread.h>\n#include <unistd.h>\n_Atomic int done;\n\
         void *work(void *a) { done = 1; return a; }\n\

@@ -106,10 +106,61 @@ fn a_failure_that_does_not_repeat_is_reported_with_status_3() {
 }
 
 #[test]
+fn a_suppressed_failure_does_not_explain_one_that_does_not_repeat() {
+    let place = Place::new("ledger-suppressed-beside-unrepeatable");
+    let aborts = "static void give_up(void) { __builtin_abort(); }\n\
+        static void *work(void *mark) {\n    if (phase == 2) give_up();";
+    let source = include_str!("ledger/unrepeatable.c").replace("static void *work(void *mark) {", aborts);
+    place.build("test", &source.replace("phase = 2;", "phase = 2;\n    phase = 3;"));
+    place.write("known.supp", "race:give_up");
+    let options = ["-j", "1", "--no-isolation", "--suppressions", "known.supp"];
+    let (status, report) = hunt(&place, &options, &["./test", place.join("mark").to_str().unwrap()]);
+    let stats = &report["stats"];
+    assert!(status == 3 && stats["suppressed"] == 1, "{report}");
+    assert!(stats["remaining"].to_string().contains("unproven-failures"), "{report}");
+}
+
+#[test]
+fn a_run_that_is_killed_under_one_schedule_is_not_passed() {
+    let place = Place::new("ledger-killed");
+    place.build("killed", include_str!("ledger/killed.c"));
+    let (status, text) = place.run(&["hunt", "--quiet", "./killed"]);
+    assert!(status == 3 && text.contains("a run was killed"), "{text}");
+}
+
+#[test]
+fn flaky_and_explore_do_not_pass_a_failure_that_does_not_repeat() {
+    let place = Place::new("ledger-other-commands");
+    place.build("test", include_str!("ledger/unrepeatable.c"));
+    let mark = place.join("flaky").display().to_string();
+    let (status, text) = place.run(&["flaky", "-j", "1", "--no-isolation", "--", "./test", &mark]);
+    assert!(status == 3 && text.contains("not reproduced"), "{text}");
+
+    // The symbolic build crashes in the first run with the input, and the program itself in the second.
+    let source = "#include <fcntl.h>\n#include <unistd.h>\n\
+        int main(void) { char key = 0; read(0, &key, 1); if (key != 'x') return 0;\n\
+        int marks = open(MARKS, O_CREAT | O_WRONLY | O_APPEND, 0600); write(marks, &key, 1);\n\
+        if (lseek(marks, 0, SEEK_END) <= 2) __builtin_trap(); }\n";
+    place.build("twice", &source.replace("MARKS", &format!("{:?}", place.join("marks"))));
+    let (status, text) = place.run(&["explore", "--no-isolation", "--no-mutation", "--", "./twice"]);
+    assert!(status == 3 && text.contains("deadheat replay"), "{text}");
+}
+
+#[test]
+fn an_exploration_that_loses_an_expression_is_incomplete() {
+    let place = Place::new("ledger-lost-expression");
+    let source = "#include <unistd.h>\n\
+        int main(void) { char key = 0; read(0, &key, 1); volatile double half = key * 0.5; return half > 1000; }\n";
+    place.build("halves", source);
+    let (status, report) = hunt(&place, &["--explore", "--require-complete"], &["./halves"]);
+    assert!(status == 3 && report.to_string().contains("paths-lost"), "{report}");
+}
+
+#[test]
 fn the_hang_of_a_test_is_a_finding_beside_a_wait_for_a_signal() {
     let place = Place::new("ledger-signal-wait");
     place.build("stages", include_str!("ledger/stages.c"));
-    let (status, text) = place.run(&["test", "--quiet", "--timeout", "8s", "./stages"]);
+    let (status, text) = place.run(&["test", "--quiet", "./stages"]);
     assert!(
         status == 1 && text.contains("waits for condition variable `handed_over`"),
         "{text}"

@@ -590,16 +590,9 @@ const TWO_STEPS: &str = "#include <assert.h>\n#include <pthread.h>\n\
     assert(argv[1][1] || !checks || count == 2); return 0; }\n";
 
 #[test]
-#[ignore = "takes ten seconds"]
-fn atomicity_candidates_belong_to_the_first_input_and_are_still_tried_under_later_ones() {
+fn an_atomicity_violation_that_only_a_later_input_checks_is_found() {
     let place = Place::new("select-two-steps");
     place.build("steps", TWO_STEPS);
-    let candidates = |list, words: &[&str]| {
-        let report = over(&place, list, &[&["hunt", "--suspected", "--tries", "20"], words].concat(), "./steps");
-        report["stats"]["harmless"].as_array().map_or(0, Vec::len)
-    };
-    assert_eq!(candidates("n\ncc\n", &["--no-select", "--store", "full"]), 6);
-    assert_eq!(candidates("n\ncc\n", &["--store", "guided"]), 3);
     let report = over(&place, "n\nc\n", &["hunt"], "./steps");
     assert_eq!(verdicts(&report), ["harmful"], "{report}");
 }

@@ -87,6 +87,11 @@ pub struct Losses {
 }
 
 impl Losses {
+    /// The expressions and constraints that were lost inside instrumented code.
+    pub fn expressions(&self) -> u64 {
+        self.stale + self.concretised + self.cut_nodes + self.cut_constraints + self.wrong
+    }
+
     /// Whether something that depended on input was taken as it was in the run, so that what the path's conditions
     /// exclude is excluded for those values alone.
     pub fn bear_on_answers(&self) -> bool {

@@ -259,11 +259,6 @@ impl EdgeSearch {
             + self.schedules.forgotten
     }
 
-    /// The locations of the edges that are reversed or forced.
-    pub fn tested(&self) -> impl Iterator<Item = u64> {
-        self.schedules.frontiers().flat_map(Frontier::tested)
-    }
-
     /// The figures for the report, with the edges that were tested in the beginning.
     pub fn counts(&self) -> EdgeCounts {
         let earlier = |wanted: bool| {
@@ -312,7 +307,6 @@ impl Search for EdgeSearch {
         }
         progress.quiet = self.quiet;
         progress.is_quiet = context.scope == Scope::Whole && !self.is_for_late_edges && self.is_quiet(context.settings);
-        progress.places.extend(self.tested());
         progress.has_stale_reads_left = false;
     }
 

@@ -93,8 +93,6 @@ pub struct Settings {
     pub shard: Option<deadheat_dpor::Shard>,
     /// Schedules without news at the end of the hunts with earlier inputs.
     pub earlier_quiet: u32,
-    /// The places of the object groups that hunts with earlier inputs have tried, ascending.
-    pub earlier_places: Vec<u64>,
     /// The rule that an ablation has turned off.
     pub ablated: Option<Rule>,
 }

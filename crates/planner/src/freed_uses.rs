@@ -46,7 +46,7 @@ impl Search for FreedUses {
         }
         if self.overtaking < overtaking {
             let policies = Policies::new(settings.seed, settings.switch, &context.first.thread_steps);
-            choices.push(Choice::Policy(policies.overtaken(!self.overtaking, Vec::new())));
+            choices.push(Choice::Policy(policies.overtaken(!self.overtaking)));
             self.overtaking += 1;
         }
         Vec::from_iter(choices.into_iter().map(|choice| Item::FreedUses(scope, choice)))

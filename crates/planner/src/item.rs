@@ -6,7 +6,7 @@ use crate::schedules::Schedule;
 use deadheat_model::cost::{Cost, Counts};
 use deadheat_model::search::Observed;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
-use deadheat_wire::record::{Busy, Visited};
+use deadheat_wire::record::Busy;
 use deadheat_wire::weak::Weak;
 use serde::{Deserialize, Serialize};
 
@@ -91,8 +91,8 @@ pub struct RandomRun {
     pub schedule: Choice,
     /// Its scheduling points beside synchronisation.
     pub watch: Watch,
-    /// It records where threads use objects.
-    pub records_places: bool,
+    /// The run lists the objects that threads use most often.
+    pub lists_busy_objects: bool,
     /// Freed blocks are reused at once.
     pub reuses_blocks: bool,
     /// No thread stalls for long.
@@ -106,7 +106,7 @@ impl RandomRun {
             scope,
             schedule,
             watch: Watch::Candidates,
-            records_places: false,
+            lists_busy_objects: false,
             reuses_blocks: false,
             limits_stalls: false,
         }
@@ -190,9 +190,7 @@ pub struct RunSummary {
     pub processes: Vec<(ProcessName, Observed)>,
     /// The classes of the edges' locations. One that is missing has the default.
     pub classes: Vec<(u64, EdgeClass)>,
-    /// Where threads used objects.
-    pub places: Vec<Visited>,
-    /// The objects that they used most often.
+    /// The objects that its threads used most often.
     pub busy: Vec<Busy>,
     /// The loads that could have been stale.
     pub stale_opportunities: u64,

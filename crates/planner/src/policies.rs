@@ -44,7 +44,7 @@ impl Policies {
             0 => self.surw(number),
             4 => self.surw_at_object(number, number / 9),
             8 => self.stale(number),
-            1 | 6 => self.overtaken(number, Vec::new()),
+            1 | 6 => self.overtaken(number),
             2 => self.pos(number),
             3 => self.random(number, self.switch),
             5 => self.pct(number),
@@ -52,12 +52,12 @@ impl Policies {
         }
     }
 
-    /// Operations at these places, or at some if there are none, are overtaken.
-    pub fn overtaken(&self, number: u32, places: Vec<u64>) -> Policy {
+    /// Operations at some places are overtaken.
+    pub fn overtaken(&self, number: u32) -> Policy {
         Policy::Overtaken {
             seed: self.seed_of(number),
             switch: self.switch,
-            places,
+            places: Vec::new(),
         }
     }
 

@@ -95,8 +95,6 @@ pub struct Progress {
     pub untested: u32,
     /// The figures of the edge search.
     pub edges: EdgeCounts,
-    /// The locations of the tested edges, and of the groups of objects that have had their runs.
-    pub places: Vec<u64>,
     /// Runs with stale reads are left.
     pub has_stale_reads_left: bool,
     /// The runs with stale reads.
@@ -107,10 +105,6 @@ pub struct Progress {
     pub executions: Option<deadheat_dpor::Progress>,
     /// The random schedules without detection.
     pub random_runs: u32,
-    /// The groups of objects that got no run.
-    pub groups_left_out: usize,
-    /// For each group that has had its runs, a stack and their number.
-    pub harmless_groups: Vec<(Vec<u64>, u32)>,
 }
 
 /// What a search is given when it has its turn.

@@ -220,9 +220,22 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// Runs of an exploration that left their path, expressions that it lost, and queries that it could not decide.
+    PathsLost {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
+    /// Whether a run has shown a failure that is no finding. That is never a pass.
+    pub fn is_unproven_failure(&self) -> bool {
+        matches!(
+            self,
+            Remaining::UnprovenFailures { .. } | Remaining::UnprovenScenarios { .. }
+        )
+    }
+
     /// Whether a part of the job failed, as opposed to running out of time.
     pub fn is_error(&self) -> bool {
         matches!(self, Remaining::Error | Remaining::MissingShards { .. })
@@ -261,6 +274,7 @@ impl Remaining {
             | (Some(ChangedLibraries { count }), ChangedLibraries { count: more })
             | (Some(UncheckedOutput { count }), UncheckedOutput { count: more })
             | (Some(BlockedOperations { count }), BlockedOperations { count: more })
+            | (Some(PathsLost { count }), PathsLost { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

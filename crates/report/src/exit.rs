@@ -17,7 +17,7 @@ pub const FAILED: u8 = 3;
 /// The status for a report: findings with at least the verdict `fail_on` count. A job that was
 /// interrupted before it found anything is not done, and neither is one in which a run failed without a proof.
 pub fn status(report: &Report, fail_on: Verdict, interrupted: bool) -> u8 {
-    let has_failed = report.stats.remaining.iter().any(|left| matches!(left, Remaining::UnprovenFailures { .. }));
+    let has_failed = report.stats.remaining.iter().any(Remaining::is_unproven_failure);
     match (report.findings.iter().any(|finding| finding.counts_as() >= fail_on), interrupted || has_failed) {
         (false, false) => NOTHING,
         (false, true) => FAILED,

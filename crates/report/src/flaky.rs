@@ -33,11 +33,13 @@ pub enum Replay {
     Command(String),
 }
 
-/// A failure that was reproduced twice.
+/// A failure that a run has shown.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
     /// What it depends on.
     pub factor: Factor,
+    /// Whether a second run has repeated it.
+    pub is_repeated: bool,
     /// How the run fails.
     pub harm: Harm,
     /// What the test printed about that.
@@ -81,6 +83,8 @@ pub struct Flakiness {
     pub experiments: Vec<Experiment>,
     /// The different failures.
     pub failures: Vec<Failure>,
+    /// The hunt has seen a failure that it could not prove. Its notices have the run.
+    pub has_unproven_failure: bool,
 }
 
 impl Factor {
@@ -108,17 +112,23 @@ impl Factor {
 }
 
 impl Flakiness {
-    /// The failures that may be the user's.
-    fn wanted(&self) -> impl Iterator<Item = &Failure> {
-        self.failures.iter().filter(|failure| failure.matches != Some(false))
+    /// The failures that may be the user's, and that have repeated or not.
+    fn wanted(&self, is_repeated: bool) -> impl Iterator<Item = &Failure> {
+        let is_wanted = move |failure: &&Failure| failure.matches != Some(false) && failure.is_repeated == is_repeated;
+        self.failures.iter().filter(is_wanted)
     }
 
-    /// The exit status: [`exit::FOUND`] if such a failure was reproduced.
+    fn has_unexplained_run(&self) -> bool {
+        self.has_unproven_failure || self.wanted(false).next().is_some()
+    }
+
+    /// The exit status: [`exit::FOUND`] if such a failure was reproduced, and [`exit::FAILED`] if one was only seen.
     pub fn status(&self) -> u8 {
-        if self.wanted().next().is_some() {
-            exit::FOUND
-        } else {
-            exit::NOTHING
+        let fails_natively = self.native.matching.unwrap_or(self.native.failures) > 0;
+        match self.wanted(true).next() {
+            Some(_) => exit::FOUND,
+            None if fails_natively || self.has_unexplained_run() => exit::FAILED,
+            None => exit::NOTHING,
         }
     }
 
@@ -161,9 +171,13 @@ impl Flakiness {
             }
             own.try_for_each(|failure| failure.write(out, store))?;
         }
-        let mut causes = Vec::from_iter(self.wanted().map(|failure| failure.factor.cause()));
+        let mut causes = Vec::from_iter(self.wanted(true).map(|failure| failure.factor.cause()));
         causes.dedup();
         match (&causes[..], self.failures.is_empty()) {
+            ([], _) if self.has_unexplained_run() => writeln!(
+                out,
+                "not reproduced: a run failed but did not repeat, so it may depend on something that deadheat does not control"
+            ),
             ([], false) => writeln!(
                 out,
                 "not reproduced: the test fails in other ways, but not with your message"
@@ -200,6 +214,7 @@ impl Failure {
         let output = self.output.iter().map(|line| format!("| {line}"));
         output
             .chain(matches.map(String::from))
+            .chain((!self.is_repeated).then(|| "it was not reproduced by a second run".into()))
             .chain([replay])
             .try_for_each(|line| writeln!(out, "  {:16}{}", "", printable(&line)))
     }

@@ -260,8 +260,6 @@ pub enum Limit {
     RecordsDamaged(String),
     /// This many predicted deadlocks were not tried.
     DeadlocksNotTried(usize),
-    /// No run was directed at this many groups of locks and atomics.
-    GroupsNotTried(usize),
     /// This many sightings of misuses were dropped.
     MisusesDropped(u64),
 }
@@ -663,10 +661,6 @@ impl fmt::Display for Limit {
             Limit::ConflictsNotExamined => f.write_str(
                 "a stopped run saw two threads access the same memory without a common lock, and no time was left to \
                  examine that; raise --budget",
-            ),
-            Limit::GroupsNotTried(groups) => write!(
-                f,
-                "no runs were directed at {groups} further groups of locks and atomics: there are too many for runs of this length; use a smaller input"
             ),
             Limit::MisusesDropped(dropped) => {
                 write!(f, "misuses of synchronisation: {dropped} dropped")

@@ -96,7 +96,7 @@ pub struct Stats {
     /// same time those that end first are counted first, so it may differ from hunt to hunt.
     #[serde(default)]
     pub first_failure: Option<u64>,
-    /// Candidates for atomicity violations whose runs all ended well.
+    /// Candidates for atomicity violations whose runs all passed. Only reports of earlier versions have any.
     #[serde(default)]
     pub harmless: Vec<AtomicityCandidate>,
     /// What an exploration of inputs came to, if there was one.

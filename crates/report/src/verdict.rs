@@ -184,6 +184,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
         Remaining::InputLost => "what code without bitcode decides about the input".into(),
+        Remaining::PathsLost { .. } => "paths that the exploration could not follow".into(),
         Remaining::FilesNotScanned => "files that were not scanned".into(),
         Remaining::SharedFiles => "runs that earlier runs have not affected".into(),
         Remaining::FilesNotVaried => "other contents of the input files".into(),
@@ -271,6 +272,7 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UnprovenFailures { .. } => "replay the runs that the notes name",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
         Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
+        Remaining::PathsLost { .. } => "list inputs for those paths (--inputs); --verbose says how they were lost",
         Remaining::InputLost => {
             "build the code that the notes name with deadheat, or keep its input as it is (--fixed)"
         }

@@ -74,8 +74,6 @@ pub enum Kind {
         seed: u64,
         /// Probability of a switch, in 1/1024.
         switch: u32,
-        /// Places, ascending.
-        places: Vec<u64>,
     },
     /// [`Stale`].
     Stale {
@@ -150,7 +148,7 @@ impl AnyPolicy {
             Kind::Pct { seed, depth, steps } => One::Pct(Pct::new(seed, depth, steps)),
             Kind::Pos { seed } => One::Pos(Pos::new(seed)),
             Kind::Surw { seed, counts, object } => One::Surw(Surw::new(seed, counts, object)),
-            Kind::Overtaken { seed, switch, places } => One::Overtaken(Overtaken::new(seed, switch, places)),
+            Kind::Overtaken { seed, switch } => One::Overtaken(Overtaken::new(seed, switch)),
             Kind::Stale { seed } => One::Stale(Stale::new(seed)),
             Kind::Deviations {
                 quantum,

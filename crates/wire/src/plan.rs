@@ -43,7 +43,7 @@ pub struct Plan {
     pub stop_at: Option<StopAt>,
     /// Record the events of the run in order, for the story of a finding.
     pub trace: bool,
-    /// Record from where threads came to objects of synchronisation; under policies that may switch anywhere.
+    /// Record the objects of synchronisation that threads came to most often; under policies that may switch anywhere.
     pub places: bool,
     /// The soft limit of the main thread's stack that the program is to have, if it is not started under it.
     pub stack_limit: Option<u64>,
@@ -340,7 +340,7 @@ pub enum Policy {
         seed: u64,
         /// Probability of a switch, in 1/1024.
         switch: u32,
-        /// Only at these places, ascending, and there whoever comes to an object again; everywhere if there are none.
+        /// Only released runtimes read this.
         places: Vec<u64>,
     },
     /// `Fifo`, but for some switches: a minimised schedule.

@@ -32,9 +32,9 @@ pub enum Record {
     Hang(Hang),
     /// A part of the recorded schedule, in order.
     Switches(Vec<Switch>),
-    /// Objects of synchronisation that several threads came to, each set of places once.
+    /// Only released runtimes write this.
     Places(Vec<Visited>),
-    /// Of those objects the ones that were come to most often.
+    /// The objects of synchronisation that several threads came to most often.
     Busy(Vec<Busy>),
     /// The replayed schedule could not be followed: at this step the named thread could not run.
     Diverged {

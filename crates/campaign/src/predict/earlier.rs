@@ -3,7 +3,7 @@
 use crate::predict::candidate::Candidate;
 use crate::program::site_index::SiteIndex;
 use deadheat_model::Verdict;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Nothing, for a hunt by itself.
@@ -17,9 +17,6 @@ pub struct Earlier {
     pub assigned: HashMap<String, bool>,
     /// Schedules in a row that added nothing, of all inputs: they share their synchronisation.
     pub barren: u32,
-    /// Places of the atomicity candidates that have had their turn.
-    /// Also the locations of the edges that are tested.
-    pub places: BTreeSet<u64>,
 }
 
 impl Earlier {
@@ -55,8 +52,6 @@ pub struct HandedOn {
     pub assigned: Vec<(String, bool)>,
     /// See [`Earlier::barren`].
     pub barren: u32,
-    /// More of [`Earlier::places`].
-    pub places: Vec<u64>,
     /// Fingerprints of the candidates that were predicted and left out, being another input's.
     pub left_out: Vec<String>,
 }

@@ -42,7 +42,6 @@ pub fn of(run: &Run) -> RunSummary {
             .map(|of| (records.name(of.process), of.record.clone()))
             .collect(),
         classes: Vec::new(),
-        places: records.places.clone(),
         busy: records.busy.clone(),
         stale_opportunities: records.weak.as_ref().map_or(0, |weak| weak.opportunities),
         stale_reads: deadheat_confirm::weak::choices(run).len() as u64,

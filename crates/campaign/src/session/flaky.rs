@@ -18,6 +18,7 @@ use deadheat_confirm::{BadEnd, Baseline, Outcome, Run, RunError, Stage, StageOpt
 use deadheat_model::{Evidence, Harm, HarmKind, Verdict};
 use deadheat_planner::SAMPLE;
 use deadheat_planner::policies::Policies;
+use deadheat_report::Remaining;
 use deadheat_report::flaky::{Experiment, Factor, Failure, Flakiness, Native, Replay};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
@@ -72,6 +73,7 @@ pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> 
             native: Native::default(),
             experiments: Vec::new(),
             failures: Vec::new(),
+            has_unproven_failure: false,
         },
         ends: Vec::new(),
     };
@@ -83,9 +85,9 @@ pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> 
     };
     lab.vary(Factor::Nothing, 1, &|_| usual.clone())?;
     // Other runs would only repeat that failure.
-    let passes = lab.result.failures.is_empty();
+    let passes = lab.ends.is_empty();
     if passes {
-        lab.result.experiments.clear();
+        (lab.result.experiments).retain(|_| !lab.result.failures.is_empty());
         lab.vary(Factor::Randomness, RUNS, &with_numbers)?;
         lab.vary(Factor::Time, RUNS, &|run| Plan {
             epoch_ns: times::start_ns(options.seed, run),
@@ -102,7 +104,7 @@ pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> 
         .for_each(|settings| (settings.budget, settings.scenario_budget) = (Some(left), left));
     let hunt = Session::start(options).run_tests(suite, &|_| {})?;
     lab.take_in(&hunt)?;
-    if lab.result.failures.is_empty() {
+    if !lab.result.failures.iter().any(|failure| failure.is_repeated) {
         let policies = Policies::new(options.seed, options.switch, &[]);
         let plan = |run| Plan {
             policy: policies.random(run, options.switch),
@@ -187,9 +189,7 @@ impl Lab<'_> {
             for (number, run) in self.batch(runs, all, &|number| self.stage.executor().run(&plan(number)))? {
                 runs += 1;
                 let end = BadEnd::of(&run);
-                let Some(harm) = Outcome::of(&run).as_harm() else {
-                    continue;
-                };
+                let Some(harm) = self.failure(&run) else { continue };
                 let matches = self.matches(&run);
                 if matches != Some(true) && (found == MAX_FAILURES || self.ends.iter().any(|known| known.same(&end))) {
                     continue;
@@ -197,21 +197,24 @@ impl Lab<'_> {
                 let plan = plan(number);
                 let repeated = repeat(self.stage.executor(), &plan, &run)?;
                 let repeated = repeated.filter(|repeated| BadEnd::of(&repeated.again).same(&end));
-                if let Some(proof) = repeated.and_then(|repeated| repeated.proof(Evidence::Happened, |_| false)) {
-                    let token = Token::new(self.input.program, self.input.hash(), &plan, proof.hash()).encode();
-                    let replay = Replay::Command(unstored::command(&token, &self.input));
-                    self.result.failures.push(Failure {
-                        factor,
-                        harm,
-                        output: output::of_failure(&run),
-                        matches,
-                        replay,
-                    });
-                    self.ends.push(end);
-                    (found, is_answered) = (found + 1, matches != Some(false));
-                    if is_answered {
-                        break;
-                    }
+                let is_repeated = repeated.is_some_and(|again| again.proof(Evidence::Happened, |_| false).is_some());
+                // One run stands for those that do not repeat, until one does.
+                let failures = &mut self.result.failures;
+                failures.retain(|known| known.is_repeated || known.matches != matches);
+                let hash = run.records.schedule_hash().unwrap_or(0);
+                let token = Token::new(self.input.program, self.input.hash(), &plan, hash).encode();
+                failures.push(Failure {
+                    factor,
+                    is_repeated,
+                    harm,
+                    output: output::of_failure(&run),
+                    matches,
+                    replay: Replay::Command(unstored::command(&token, &self.input)),
+                });
+                self.ends.extend(is_repeated.then_some(end));
+                (found, is_answered) = (found + usize::from(is_repeated), is_repeated && matches != Some(false));
+                if is_answered {
+                    break;
                 }
             }
         }
@@ -245,6 +248,7 @@ impl Lab<'_> {
             };
             self.result.failures.push(Failure {
                 factor,
+                is_repeated: true,
                 harm,
                 output: finding.output.clone(),
                 matches,
@@ -252,6 +256,7 @@ impl Lab<'_> {
             });
         }
         let stats = &hunt.report.stats;
+        self.result.has_unproven_failure = stats.remaining.iter().any(Remaining::is_unproven_failure);
         let experiments = [Factor::Schedule, Factor::Stall].map(|factor| Experiment {
             factor,
             runs: stats.runs,

@@ -82,9 +82,9 @@ impl Totals {
         }
     }
 
-    /// Records a reason why the session is incomplete.
+    /// Records a reason why the session is incomplete. A failure counts also where there is no verdict.
     pub fn leave(&mut self, reason: Remaining) {
-        if self.has_verdict {
+        if self.has_verdict || reason.is_unproven_failure() {
             self.stats.leave(reason);
         }
     }
@@ -111,7 +111,6 @@ pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
     if shares_work {
         earlier.assigned.extend(hunt.handed_on.assigned.iter().cloned());
         earlier.barren = hunt.handed_on.barren;
-        earlier.places.extend(&hunt.handed_on.places);
     }
 }
 

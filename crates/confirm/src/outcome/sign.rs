@@ -22,7 +22,7 @@ pub enum Sign {
     Failure(BadEnd, Variant),
     /// A check that failed after a long stall.
     Stall(BadEnd, Variant),
-    /// The run was stopped long after other runs had ended.
+    /// The run was killed, or was stopped long after other runs had ended.
     Overdue,
     /// A detection run saw a block freed twice. It has no quarantine, so it cannot be sure.
     DoubleFree,

@@ -89,7 +89,7 @@ impl Records {
             .or_else(|| compare("unordered", &unordered(self), &unordered(other)))
             .or_else(|| compare("pairs", &pairs(self), &pairs(other)))
             .or_else(|| fields!(self, other; deadlock, hang, suspended, contention, contended, weak, log))
-            .or_else(|| fields!(self, other; ended_early, places, busy, searches, edge_stacks, hand_offs, channels))
+            .or_else(|| fields!(self, other; ended_early, busy, searches, edge_stacks, hand_offs, channels))
             .or_else(|| fields!(self, other; suspicions, sampled, freed_twice, diverged, lock_words, tries_locks))
             .or_else(|| fields!(self, other; atomic_variables, repeated_steps, notices, lost, steps, damage))
             .or_else(|| compare("freed_uses", &freed_uses(self), &freed_uses(other)))

@@ -20,7 +20,7 @@ use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
     Busy, Contended, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch,
     Meeting, Memory, Misuse, Module, Notice, Pair, Reached, Record, Snapshot, Started, Step, ThreadCreated,
-    Unordered, Visited,
+    Unordered,
 };
 use deadheat_wire::usage::Use;
 use deadheat_wire::weak::{AtomicOperation, WeakRun};
@@ -139,8 +139,6 @@ pub struct Records {
     pub ended_early: bool,
     /// The first file that the run changed for other runs too.
     pub shared_file: Option<String>,
-    /// From which places objects of synchronisation were come to, see [`Record::Places`].
-    pub places: Vec<Visited>,
     /// The objects that were come to most often.
     pub busy: Vec<Busy>,
     /// What the policy `Search` observed, for each process.
@@ -398,7 +396,7 @@ impl Records {
             Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,
             Record::Switches(s) => Arc::make_mut(&mut self.switches).append(&s),
-            Record::Places(places) => self.places.extend(places),
+            Record::Places(_) => {}
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::EdgeStacks(record) => self.edge_stacks.push(Of { process, record }),
             Record::Channel(record) => self.channels.push(Of { process, record }),

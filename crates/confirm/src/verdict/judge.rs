@@ -54,24 +54,34 @@ impl Judge<'_> {
     }
 
     /// One directed run beside the case's tries, for a proof alone: the pair is not watched after it has met. Only a run that
-    /// shows it counts as a try.
-    pub fn prove(&self, case: &mut Case) -> Result<(), RunError> {
+    /// shows it counts as a try. If the program `may_not_end`, a stopped run is repeated up to its last observation.
+    pub fn prove(&self, case: &mut Case, may_not_end: bool) -> Result<(), RunError> {
         let once = Targets {
             once: true,
             ..case.targets.clone()
         };
         let plan = self.rules.directed(&once, 0);
-        let Some(run) = self.executor.try_run(&plan)? else {
-            return Ok(());
+        let (plan, run) = match self.executor.try_run(&plan)? {
+            Some(run) if may_not_end => self.with_end(plan, run)?,
+            Some(run) => (plan, run),
+            None => return Ok(()),
         };
-        let met = meetings(&case.targets, &run).next().is_some();
-        if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
-            (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
-            case.met += u32::from(met);
+        if !Outcome::of(&run).inconclusive() && self.credit(case, &plan, &run)? {
+            (case.tries, case.reached) = (case.tries + 1, true);
             case.note_directed(&plan, (&run, &self.baseline.run), true, true);
-            self.show(case, &plan, &run)?;
         }
         Ok(())
+    }
+
+    /// Counts a run that shows the pair as a hit, and takes it as the proof unless a better one is known. Returns whether it is one.
+    pub(super) fn credit(&self, case: &mut Case, plan: &Plan, run: &Run) -> Result<bool, RunError> {
+        let met = meetings(&case.targets, run).next().is_some();
+        let is_hit = met || case.unordered(run).is_some();
+        (case.met, case.hits) = (case.met + u32::from(met), case.hits + u32::from(is_hit));
+        if is_hit && (case.shown.as_ref()).is_none_or(|shown| shown.evidence == Evidence::Unordered && met) {
+            self.show(case, plan, run)?;
+        }
+        Ok(is_hit)
     }
 
     fn attempt(&self, case: &mut Case) -> Result<(), RunError> {

@@ -33,24 +33,6 @@ impl Judge<'_> {
         Ok((plan, run))
     }
 
-    /// One directed run for a proof alone, in a program whose runs may not end.
-    pub fn prove_by_meeting(&self, case: &mut Case) -> Result<(), RunError> {
-        let once = Targets {
-            once: true,
-            ..case.targets.clone()
-        };
-        let plan = self.rules.directed(&once, 0);
-        let run = self.executor.run(&plan)?;
-        let (plan, run) = self.with_end(plan, run)?;
-        let met = meetings(&case.targets, &run).next().is_some();
-        if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
-            (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
-            case.met += u32::from(met);
-            self.show(case, &plan, &run)?;
-        }
-        Ok(())
-    }
-
     /// Finds out whether one access of a proven pair waits for the other. A directed run with the rest of this plan ends as
     /// soon as it shows the pair.
     pub fn test_sequence(&self, case: &mut Case, rest: &Plan) -> Result<(), RunError> {

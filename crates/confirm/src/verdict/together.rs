@@ -8,9 +8,9 @@
 
 use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
-use crate::verdict::candidate::{Case, meetings};
+use crate::verdict::candidate::Case;
 use crate::verdict::judge::Judge;
-use deadheat_model::{Evidence, SiteId, ThreadId};
+use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::plan::{Plan, Policy, Targets};
 
 impl Judge<'_> {
@@ -83,9 +83,7 @@ impl Judge<'_> {
         };
         let is_shared = cases.len() > 1;
         for case in cases {
-            let hits = case.hits;
-            self.credit(case, plan, &run)?;
-            if case.hits > hits {
+            if self.credit(case, plan, &run)? {
                 (case.tries, case.together, case.reached) = (case.tries + 1, case.together + u32::from(is_shared), true);
             }
         }
@@ -115,20 +113,6 @@ impl Judge<'_> {
         }
         for case in cases.iter_mut() {
             self.credit(case, &plan, &run)?;
-        }
-        Ok(())
-    }
-
-    fn credit(&self, case: &mut Case, plan: &Plan, run: &Run) -> Result<(), RunError> {
-        let met = meetings(&case.targets, run).next().is_some();
-        if !met && case.unordered(run).is_none() {
-            return Ok(());
-        }
-        case.met += u32::from(met);
-        case.hits += 1;
-        let better = |shown: Evidence| shown == Evidence::Unordered && met;
-        if case.shown.as_ref().is_none_or(|s| better(s.evidence)) {
-            self.show(case, plan, run)?;
         }
         Ok(())
     }

@@ -70,10 +70,11 @@ fn a_program_that_always_waits_for_its_own_pipe_has_that_finding() {
 #[test]
 fn a_stopped_run_shows_where_its_threads_were() {
     let place = Place::with_clock("stopped");
-    // The native run always ends. The alarm could end the loop, so that is no hang.
+    // The native run always ends. The alarm could end the loop, so that is no hang. Before it advances the clock, the loop has far
+    // more steps than a run that ends.
     let source = "atomic_int started;\nvoid *start(void *p) { started = 1; return p; }\n\
         int main(void) { pthread_t t; alarm(80000); pthread_create(&t, 0, start, 0);\n\
-        if (started && !IS_NATIVE) for (long i = 0;; i++) { usleep(1000); if (i == 20000) advance_clock(HOUR); }\n\
+        if (started && !IS_NATIVE) for (long i = 0;; i++) { usleep(1000); if (i == 70000) advance_clock(HOUR); }\n\
         pthread_join(t, 0); }\n";
     place.build("stopped", &format!("{HEAD}{source}"));
     // The time limit stops it, or the budget does.

@@ -5,11 +5,10 @@ use super::concurrency::Concurrency;
 use super::filter::Filters;
 use super::prose;
 use crate::document::Report;
-use crate::finding::{Frame, own};
 use crate::options::Options;
 use crate::source::Sources;
 use crate::test_result::{TestResult, TestStatus};
-use crate::{baseline, cause, notice, reading, schema, verdict, words};
+use crate::{baseline, cause, notice, schema, verdict, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
@@ -133,12 +132,6 @@ impl<'a> Overview<'a> {
     fn test_totals(&self) -> Vec<(TestStatus, usize)> {
         let runs = self.tests.chunk_by(|a, b| a.status == b.status);
         runs.map(|tests| (tests[0].status, tests.len())).collect()
-    }
-
-    /// Where atomicity candidates were tried without a failure, and in how many runs.
-    fn harmless(&self) -> Vec<(Option<&Frame>, u64)> {
-        let candidates = self.report.stats.harmless.iter();
-        candidates.map(|c| (own(&c.stack), c.tries.into())).collect()
     }
 }
 

@@ -161,8 +161,6 @@ pub enum Loss {
     NotRun,
     /// An input of the earlier exploration had pending flips that were dropped.
     NotResumed,
-    /// A failure did not repeat.
-    NotRepeated,
     /// The session ended before a failure was repeated.
     NotExamined,
 }
@@ -368,7 +366,6 @@ impl Loss {
             Loss::Postponed => "inputs ran much longer than the given one and got no full run",
             Loss::NotRun => "inputs could not be run",
             Loss::NotResumed => "inputs of the earlier exploration had pending branch flips that were dropped",
-            Loss::NotRepeated => "failures did not repeat and are not reported",
             Loss::NotExamined => "failures were not examined before the end; the next exploration does that",
         }
     }

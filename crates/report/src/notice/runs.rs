@@ -23,6 +23,8 @@ pub enum Oddity {
     UnprovenFailure(Harm, Vec<Frame>),
     /// It did not end, although the baseline runs do. Its threads were last seen here.
     Endless(Vec<Waiting>),
+    /// The kernel or another process killed it, and also its repetition.
+    Killed,
     /// A failure beside those of the findings.
     FurtherFailure(Harm),
     /// It passed, and differs from the baseline run in this way.
@@ -70,6 +72,9 @@ impl fmt::Display for Oddity {
                     "a run did not end, although the default schedule does, and no hang was proven{threads}"
                 )
             }
+            Oddity::Killed => f.write_str(
+                "a run was killed (SIGKILL) under one schedule, by another process or because it reached a limit of memory",
+            ),
             Oddity::FurtherFailure(harm) => write!(
                 f,
                 "a run failed in another way ({}), which a finding may cause too",

@@ -4,10 +4,10 @@ use super::style::{BOLD, colour, paint};
 use crate::cause::{self, Group};
 use crate::concurrency::Concurrency;
 use crate::document::Report;
-use crate::finding::{Finding, own};
+use crate::finding::Finding;
 use crate::options::Options;
 use crate::reading::{printable, printable_lines};
-use crate::stats::{AtomicityCandidate, Stats};
+use crate::stats::Stats;
 use crate::words::{self, count};
 use crate::{baseline, test_result, verdict};
 use deadheat_model::Verdict;
@@ -42,7 +42,6 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     for line in baseline::lines(report) {
         writeln!(out, "{}", printable(&line))?;
     }
-    harmless(out, &stats.harmless, options)?;
     stats
         .concurrency
         .iter()
@@ -175,19 +174,4 @@ fn concurrency(out: &mut String, coverage: &Concurrency, options: &Options) -> R
         0 => Ok(()),
         more => writeln!(out, "  and {more} more (--verbose lists them)"),
     }
-}
-
-fn harmless(out: &mut String, harmless: &[AtomicityCandidate], options: &Options) -> Result {
-    if harmless.is_empty() || !options.suspected && !options.verbose {
-        return Ok(());
-    }
-    let places = count(harmless.len() as u64, "place");
-    writeln!(out, "no atomicity violation was found by delaying threads at {places}:")?;
-    for AtomicityCandidate { stack, tries } in harmless {
-        let at = own(stack).map_or("unknown code".into(), |frame| {
-            format!("{} at {}", words::short(&frame.function), crate::reading::place(frame))
-        });
-        writeln!(out, "  in {}, {}", printable(&at), count((*tries).into(), "run"))?;
-    }
-    Ok(())
 }

@@ -9,7 +9,7 @@ use crate::document::Report;
 use crate::finding::{Finding, Frame};
 use crate::frame::user_frame;
 use crate::location::synchronising_frame;
-use crate::notice::{BaselineNotice, Limit, Notice};
+use crate::notice::{BaselineNotice, Notice};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -78,8 +78,6 @@ impl Comparison<'_> {
             .iter()
             .chain(&now)
             .find(|other| by_failure_only && other.harm.is_some() && other.verdict != Verdict::Timing);
-        let is_cut = |notice: &Notice| matches!(notice, Notice::Limit(Limit::GroupsNotTried(_)));
-        let left_out = by_failure_only && report.notices.iter().any(is_cut);
         let fails_serially = |left: &Remaining| matches!(left, Remaining::FailingScenarios { .. });
         let obstacle = match () {
             () if fails => Some(Obstacle::Fails(self.failure.clone())),
@@ -88,7 +86,7 @@ impl Comparison<'_> {
         };
         let result = Verification {
             answer,
-            complete: report.stats.complete.get() && hiding.is_none() && !left_out,
+            complete: report.stats.complete.get() && hiding.is_none(),
             before: before.clone(),
             runs_before: self.runs_before,
             hidden_by: hiding

@@ -9,17 +9,15 @@
 //!
 //! Kept under policies that may switch at any point; one look-up and one insertion an event. At most [`MOST`] pairs.
 //!
-//! A plan may ask from which places objects were come to, besides: what a run is directed by that interrupts threads
-//! between two visits to one object.
+//! A plan may also ask for the objects that threads came to most often.
 
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
 use crate::thread::Thread;
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::Cell;
-use deadheat_model::{ObjectKind, Operation, ThreadId};
-use deadheat_wire::record::{Busy, Notice, Record};
+use deadheat_model::{ObjectKind, Operation};
+use deadheat_wire::record::{Busy, Record};
 use hashbrown::{HashMap, HashSet};
 
 /// Most pairs of a run.
@@ -27,79 +25,25 @@ const MOST: usize = 1 << 16;
 /// Stands for the object at which threads and the process end.
 const ENDS: u64 = 0;
 
-/// Most places of one object, and most sets of them.
-const PLACES: usize = 64;
-const SETS: usize = 1 << 12;
 /// Most objects of which is told how often threads came.
 const BUSY: usize = 16;
-
-/// Who came to an object.
-#[derive(Default)]
-struct Visits {
-    first: Option<ThreadId>,
-    /// Several threads came.
-    several: bool,
-    /// The stack of the first that came more than once.
-    again: Option<Vec<u64>>,
-    /// From where, ascending.
-    places: Vec<u64>,
-    /// How often each thread came.
-    counts: Vec<u64>,
-    /// Places for which there was no room.
-    cut: u64,
-}
-
-impl Visits {
-    fn by(&mut self, t: &Thread, place: u64) {
-        let thread = t.id;
-        let first = *self.first.get_or_insert(thread);
-        self.several |= first != thread;
-        if self.counts.len() <= thread.index() {
-            self.counts.resize(thread.index() + 1, 0);
-        }
-        self.counts[thread.index()] += 1;
-        if self.counts[thread.index()] == 2 {
-            self.again.get_or_insert_with(|| crate::sched::stuck::stack(t));
-        }
-        match self.places.binary_search(&place) {
-            Err(at) if self.places.len() < PLACES => self.places.insert(at, place),
-            Err(_) => self.cut += 1,
-            Ok(_) => {}
-        }
-    }
-}
 
 /// The visits to all objects.
 #[derive(Default)]
 struct Visited {
-    present: HashMap<u64, Visits, FixedState>,
-    /// Places of objects that several threads came to, one for all that differ in their stacks alone.
-    sets: BTreeMap<(Vec<u64>, bool), deadheat_wire::record::Visited>,
-    /// Those of them that were come to most often, descending.
+    /// How often each thread came to each object that still exists.
+    present: HashMap<u64, Vec<u64>, FixedState>,
+    /// The objects that several threads came to most often, descending.
     busy: Vec<Busy>,
-    cut: u64,
 }
 
 impl Visited {
-    fn is_over(&mut self, object: u64, visits: Visits) {
-        if visits.several {
-            let (counts, all) = (visits.counts, |counts: &[u64]| counts.iter().sum::<u64>());
+    fn is_over(&mut self, object: u64, counts: Vec<u64>) {
+        if counts.iter().filter(|count| **count > 0).count() > 1 {
+            let all = |counts: &[u64]| counts.iter().sum::<u64>();
             let at = self.busy.partition_point(|busy| all(&busy.counts) >= all(&counts));
             self.busy.insert(at, Busy { object, counts });
             self.busy.truncate(BUSY);
-        }
-        self.cut += visits.cut;
-        let set = deadheat_wire::record::Visited {
-            places: visits.places,
-            again: visits.again,
-            ..Default::default()
-        };
-        let key = (set.places.clone(), set.again.is_some());
-        if !visits.several || self.sets.contains_key(&key) {
-        } else if self.sets.len() < SETS {
-            self.sets.insert(key, set);
-        } else {
-            self.cut += 1;
         }
     }
 }
@@ -121,12 +65,12 @@ static SUCCESSIONS: Shared<Successions> = Shared(Successions {
     sum: Cell::new(0),
 });
 
-/// They are kept from now on; so is, if asked for, from which places objects are come to.
-pub fn start(places: bool) {
+/// They are kept from now on; so are the visits to objects, if asked for.
+pub fn start(counts_visits: bool) {
     let all = &*SUCCESSIONS;
     all.on.set(true);
     crate::sched::state::scheduler().watch_every_point();
-    *all.visited.borrow_mut() = places.then(Visited::default);
+    *all.visited.borrow_mut() = counts_visits.then(Visited::default);
 }
 
 /// A thread comes to an operation.
@@ -143,11 +87,11 @@ fn arrives(t: &Thread, next: &Operation) {
         Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _)
         | Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _) => {}
         Operation::Acquire(kind, _) | Operation::Release(kind, _) if is_inside_openmp(t, kind) => {}
-        Operation::Acquire(kind, object) => note(t, object.address, t.place(), 1 << 8 | kind as u64),
-        Operation::Release(kind, object) => note(t, object.address, t.place(), 2 << 8 | kind as u64),
+        Operation::Acquire(kind, object) => note(t, object.address, 1 << 8 | kind as u64),
+        Operation::Release(kind, object) => note(t, object.address, 2 << 8 | kind as u64),
         Operation::Atomic(access) => {
             let site = u64::from(access.site.module) << 32 | u64::from(access.site.index);
-            note(t, access.bytes.start, access.site.index.into(), 1 << 63 | site);
+            note(t, access.bytes.start, 1 << 63 | site);
         }
         _ => {}
     }
@@ -162,18 +106,18 @@ fn is_inside_openmp(t: &Thread, kind: ObjectKind) -> bool {
 #[inline(always)]
 pub fn took(t: &Thread, kind: ObjectKind, address: u64) {
     if SUCCESSIONS.on.get() && !is_inside_openmp(t, kind) {
-        note(t, address, t.place(), 3 << 8 | kind as u64);
+        note(t, address, 3 << 8 | kind as u64);
     }
 }
 
 /// A thread ends, or with it the process.
 pub fn ends(t: &Thread) {
     if SUCCESSIONS.on.get() {
-        note(t, ENDS, t.place(), 4 << 8);
+        note(t, ENDS, 4 << 8);
     }
 }
 
-fn note(t: &Thread, object: u64, place: u64, what: u64) {
+fn note(t: &Thread, object: u64, what: u64) {
     let mix = |hash: u64, word: u64| (hash.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95);
     let event = mix(mix(what, t.id.0.into()), t.place());
     let all = &*SUCCESSIONS;
@@ -185,7 +129,9 @@ fn note(t: &Thread, object: u64, place: u64, what: u64) {
     if object != ENDS
         && let Some(visited) = &mut *all.visited.borrow_mut()
     {
-        visited.present.entry(object).or_default().by(t, place);
+        let counts = visited.present.entry(object).or_default();
+        counts.resize(counts.len().max(t.id.index() + 1), 0);
+        counts[t.id.index()] += 1;
     }
 }
 
@@ -200,24 +146,17 @@ pub fn forget(object: u64) {
     }
 }
 
-/// The run ends: records from which places objects were come to.
+/// The run ends: records the busiest objects.
 pub fn finish() {
     let Some(mut visited) = SUCCESSIONS.visited.borrow_mut().take() else {
         return;
     };
-    let mut present: Vec<(u64, Visits)> = visited.present.drain().collect();
+    let mut present: Vec<(u64, Vec<u64>)> = visited.present.drain().collect();
     present.sort_unstable_by_key(|(object, _)| *object);
     present
         .into_iter()
         .for_each(|(object, visits)| visited.is_over(object, visits));
     crate::base::report::write(&Record::Busy(visited.busy));
-    crate::base::report::write(&Record::Places(visited.sets.into_values().collect()));
-    if visited.cut > 0 {
-        crate::base::report::write(&Record::Notice(Notice::Cut {
-            what: "places of synchronisation".into(),
-            count: visited.cut,
-        }));
-    }
 }
 
 /// The same for two runs in which the same pairs succeeded one another; 0 if none were kept.

@@ -108,12 +108,24 @@ pub unsafe extern "C" fn abort() {
 /// Records that the thread aborts here, unless the program handles SIGABRT by itself.
 pub fn aborts(t: &crate::thread::Thread) {
     if crate::intercept::signal_calls::kernel_handler(libc::SIGABRT).is_none_or(crashes::is_ours) {
-        let mut stack = stuck::stack(t);
-        // A place in the call: what follows one that does not return may be another function.
-        if let Some(first) = stack.first_mut() {
-            *first -= 1;
-        }
-        let at = (t.id, stack);
-        ending::finish(EndKind::Signal(libc::SIGABRT), Some(Place { at, fault: None }));
+        record_signal(t, libc::SIGABRT);
     }
+}
+
+/// Ends the process if the signal that it sends to itself is SIGKILL. No handler could record that end, and the tool would take it for
+/// a kill from outside.
+pub fn die_if_killed(t: &crate::thread::Thread, signal: c_int) {
+    if signal == libc::SIGKILL {
+        record_signal(t, signal);
+        ending::die(signal);
+    }
+}
+
+fn record_signal(t: &crate::thread::Thread, signal: c_int) {
+    let mut stack = stuck::stack(t);
+    // A place in the call: what follows one that does not return may be another function.
+    if let Some(first) = stack.first_mut() {
+        *first -= 1;
+    }
+    ending::finish(EndKind::Signal(signal), Some(Place { at: (t.id, stack), fault: None }));
 }

@@ -1,6 +1,7 @@
 //! Installing handlers, changing masks' owners, sending signals within the process. See `crate::os::signals`.
 
 use super::{crash_handlers, interpose};
+use super::exits::die_if_killed;
 use crate::base::real::real;
 use crate::base::sys::{c_result, fail, getpid, sys};
 use crate::detect::{crashes, kernel_edges, observe, outside};
@@ -92,6 +93,7 @@ fn to_thread(t: &Thread, pthread: pthread_t, signal: c_int, code: c_int, value: 
     if !(0..=64).contains(&signal) {
         return libc::EINVAL;
     }
+    die_if_killed(t, signal);
     if signals::synchronous(signal) {
         // SAFETY: a signal to a thread of ours.
         return unsafe { -(sys!(libc::SYS_tgkill, getpid(), target.kernel_id.get(), signal) as c_int) };
@@ -134,6 +136,7 @@ interpose! {
         signals::install(signal, handler)
     }
     fn raise(t; signal: c_int) -> c_int {
+        die_if_killed(t, signal);
         if signals::synchronous(signal) {
             return c_result(sys!(libc::SYS_tgkill, getpid(), t.kernel_id.get(), signal)) as c_int;
         }
@@ -148,6 +151,9 @@ interpose! {
         to_thread(t, pthread, signal, libc::SI_QUEUE, value as u64)
     }
     fn kill(t; pid: libc::pid_t, signal: c_int) -> c_int {
+        if pid == getpid() {
+            die_if_killed(t, signal);
+        }
         let inside = pid == getpid() && signal > 0 && !signals::synchronous(signal);
         let unhandled = signals::handler(signal).address == libc::SIG_DFL
             && table::threads().any(|o| o.mask.get() & bit(signal) == 0);

@@ -92,10 +92,9 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             counts: counts.clone(),
             object: *object,
         },
-        Policy::Overtaken { seed, switch, places } => Kind::Overtaken {
+        Policy::Overtaken { seed, switch, .. } => Kind::Overtaken {
             seed: *seed,
             switch: *switch,
-            places: places.clone(),
         },
         Policy::Stale { seed } => Kind::Stale { seed: *seed },
         Policy::Deviations { switches } => Kind::Deviations {

@@ -139,7 +139,6 @@ impl Source for Explorer<'_> {
         let unexamined = self.bad.len() - self.queue.examined;
         let mut notices = self.told();
         for (loss, count) in [
-            (Loss::NotRepeated, self.queue.unrepeated),
             (Loss::NotExamined, unexamined as u64),
             (Loss::Postponed, self.slow.count() as u64),
         ] {
@@ -159,7 +158,10 @@ impl Source for Explorer<'_> {
             self.unhunted().len()
         };
         let missed = (missed + unhunted) as u32 + self.failures as u32;
+        let (tally, asked) = (self.search.tally, self.search.prover.asked);
+        let lost = tally.diverged + tally.losses.expressions() + asked.unknown + asked.wrong_models;
         let remaining = [
+            (lost > 0).then_some(Remaining::PathsLost { count: lost as u32 }),
             (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
             (!self.queue.is_exhausted && self.may_mutate()).then_some(Remaining::Mutations),
             (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),

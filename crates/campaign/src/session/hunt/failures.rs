@@ -176,7 +176,7 @@ fn prove_freed_accesses(
     rules.plan.extension.second.max_steps = plan.extension.second.max_steps;
     let policies = Policies::new(rules.seed, rules.switch, &[]);
     let overtaking = |number: u32| Scheduling {
-        policy: policies.overtaken(!number, Vec::new()),
+        policy: policies.overtaken(!number),
         ..rules.plan.scheduling()
     };
     let baseline_use = |hunter: &Hunter<'_>| {
@@ -219,11 +219,11 @@ fn continue_overdue(hunter: &Hunter<'_>, example: &Example) -> Result<State, Run
     }
     // A limit that the user or the budget has lowered stops ordinary runs too. The report counts those.
     let has_had_time = run.elapsed >= (runner.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
-    if !has_had_time && !is_runaway(plan, run) {
+    if !has_had_time && !is_runaway(plan, run) && !run.was_killed() {
         return Ok(State::Excused(Excuse::Refuted));
     }
     let again = runner.judge().continue_overdue(example)?;
-    let is_stuck = again.records.steps == run.records.steps || is_runaway(plan, &again);
+    let is_stuck = again.records.steps == run.records.steps || is_runaway(plan, &again) || again.was_killed();
     Ok(
         match Outcome::of(&again).inconclusive() && is_stuck && !runner.stage.stopped() {
             true => State::Unproven,

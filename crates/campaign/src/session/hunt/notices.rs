@@ -12,7 +12,6 @@ use deadheat_confirm::limits::BAD_RUNS;
 use deadheat_confirm::log::Example;
 use deadheat_confirm::sign::Sign;
 use deadheat_confirm::{Baseline, End, Outcome, Output, freed_use, oracle};
-use deadheat_planner::Progress;
 use deadheat_report::notice::{BaselineNotice, Limit, Notice, OddRun, Oddity};
 use deadheat_wire::plan::Plan;
 use std::collections::BTreeSet;
@@ -21,7 +20,7 @@ use std::collections::BTreeSet;
 const MAX_BASELINE_USES: usize = 8;
 
 /// Adds the notices about the baseline runs and the limits of the search.
-pub(super) fn add_limits(hunter: &mut Hunter<'_>, progress: &Progress) {
+pub(super) fn add_limits(hunter: &mut Hunter<'_>) {
     hunter.phase.limits.add_uncontrolled(&hunter.runner.baseline.run);
     let (runner, phase) = (&hunter.runner, &hunter.phase);
     let mut notices = of_baseline(&runner.baseline, runner.has_baseline(), &phase.limits);
@@ -33,10 +32,6 @@ pub(super) fn add_limits(hunter: &mut Hunter<'_>, progress: &Progress) {
         notices.push(Limit::SanitizerCode.into());
     } else if let Some(file) = phase.sites.unlisted().next() {
         notices.push(Limit::LinkedFilesUnknown(file.into()).into());
-    }
-    let has_made_all = progress.executions.is_some_and(|executions| executions.is_exhaustive());
-    if progress.groups_left_out > 0 && !has_made_all {
-        notices.push(Limit::GroupsNotTried(progress.groups_left_out).into());
     }
     notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
     let races = hunter.ledger.races.iter().map(|claim| &claim.about);
@@ -157,6 +152,7 @@ pub(super) fn add_failed_runs(hunter: &Hunter<'_>) {
         let oddity = match &seen.sighting.sign {
             // The report lists such a misuse as suspected.
             Sign::Misuse(..) => return None,
+            Sign::Overdue if run.was_killed() => Oddity::Killed,
             Sign::Overdue => Oddity::Endless(records.snapshot.as_ref().map_or_else(Vec::new, |snapshot| {
                 names
                     .of(&Context::of(records, snapshot.process))

@@ -64,7 +64,7 @@ fn random_plan(hunter: &Hunter<'_>, run: &RandomRun) -> Plan {
     let mut plan = run.scope.apply(Plan {
         mode: Mode::Confirm(targets),
         policy: Policy::Fifo,
-        places: run.records_places,
+        places: run.lists_busy_objects,
         ..hunter.runner.rules.plan.clone()
     });
     plan.extension.reuses_blocks = run.reuses_blocks;

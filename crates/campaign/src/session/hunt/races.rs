@@ -111,10 +111,9 @@ pub(super) fn prove_new(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
             rules: &rules,
             ..hunter.runner.judge()
         };
-        match after_stop.map(|_| hunter.runner.lower_limit(limit)) {
-            _ if hunter.runner.must_stop() => {}
-            Some(_limit) => judge.prove_by_meeting(&mut case)?,
-            None => judge.prove(&mut case)?,
+        if !hunter.runner.must_stop() {
+            let _limit = hunter.runner.lower_limit(limit);
+            judge.prove(&mut case, after_stop.is_some())?;
         }
         keep_proven(hunter, [(index, case)]);
     }

@@ -123,7 +123,7 @@ pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope) -> Done {
     conclusion::prove_signs(hunter, |sign| matches!(sign, Sign::Misuse(..)));
     conclusion::decide_races(hunter, &coverage);
     notices::add_default_failure(hunter);
-    notices::add_limits(hunter, &coverage.progress);
+    notices::add_limits(hunter);
     conclusion::require_end(hunter)?;
     let mut entries = report::predictions(hunter);
     entries.iter_mut().for_each(|(finding, _)| finding.unproven = None);
@@ -198,7 +198,7 @@ fn decided_entries(
     let mut entries = report::predictions(hunter);
     let further = further(hunter, &entries);
     conclusion::decide_signs(hunter, coverage);
-    notices::add_limits(hunter, &coverage.progress);
+    notices::add_limits(hunter);
     conclusion::require_end(hunter)?;
     report::add_signs(hunter, &mut entries);
     report::add_warnings(hunter, &mut entries);

@@ -213,7 +213,6 @@ fn settings(options: &Options, tries: u32) -> Settings {
         max_spurious: options.max_spurious,
         shard: options.shard,
         earlier_quiet: options.earlier.barren,
-        earlier_places: options.earlier.places.iter().copied().collect(),
         ablated: ablated(),
     }
 }

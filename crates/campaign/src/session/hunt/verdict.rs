@@ -6,11 +6,9 @@ use super::hunter::Hunter;
 use super::notices;
 use super::searchable::{cannot_enumerate, disabled_searches, library_may_order};
 use super::side_effects::is_disturbed;
-use crate::findings::describe::Names;
 use crate::findings::identity;
 use crate::options::Hunt;
 use crate::predict::earlier::HandedOn;
-use crate::program::context::Context;
 use deadheat_confirm::candidate::Settled;
 use deadheat_confirm::sign::Sign;
 use deadheat_confirm::{Case, Outcome};
@@ -20,7 +18,7 @@ use deadheat_planner::{Effort, Progress};
 use deadheat_report::completeness::{self, Search};
 use deadheat_report::document::{self, Report};
 use deadheat_report::executions::{Executions, Shortfall};
-use deadheat_report::stats::{AtomicityCandidate, Stats};
+use deadheat_report::stats::Stats;
 use deadheat_report::{Finding, Remaining, RunRecord, Stop, cause};
 
 /// An effort as reports name it.
@@ -66,7 +64,6 @@ pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn
         plain_runs: hunter.options.plain,
         plain_failures: hunter.first.native_failures,
         first_failure: first_failure(hunter),
-        harmless: harmless(hunter, progress),
         search: Search {
             quiet_schedules: progress.quiet,
             hand_offs: count(|case| case.settled == Some(Settled::HandOff)),
@@ -208,20 +205,6 @@ fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, h
     }
 }
 
-fn harmless(hunter: &Hunter<'_>, progress: &Progress) -> Vec<AtomicityCandidate> {
-    let baseline = &hunter.runner.baseline;
-    let (context, mut names) = (Context::of(&baseline.run.records, 0), Names::new(&hunter.phase.sites));
-    let groups = progress
-        .harmless_groups
-        .iter()
-        .filter(|_| baseline.always_fails().is_none());
-    let named = groups.map(|(stack, tries)| AtomicityCandidate {
-        stack: names.of(&context).stack(stack, false),
-        tries: *tries,
-    });
-    named.collect()
-}
-
 /// The number of the first run that failed, whatever other schedules lead to.
 fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
     let baseline = &hunter.runner.baseline;
@@ -282,7 +265,6 @@ pub(super) fn result(
             .map(|race| (race.fingerprint.clone(), race.candidate.precise))
             .collect(),
         barren: progress.quiet,
-        places: progress.places.clone(),
         left_out: left_out.map(|claim| claim.about.fingerprint.clone()).collect(),
     };
     let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

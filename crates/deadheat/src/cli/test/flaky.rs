@@ -187,7 +187,7 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
         .notices
         .retain(|notice| *notice != deadheat_campaign::report::Notice::FixedRandomness);
     let findings = Some(&hunt.report)
-        .filter(|report| !report.findings.is_empty())
+        .filter(|report| !report.findings.is_empty() || flakiness.has_unproven_failure)
         .map(|report| format::write(report, Format::Human, &options) + "\n");
     // A closed pipe does not change the result.
     let _ = write!(

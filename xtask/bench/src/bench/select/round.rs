@@ -27,14 +27,6 @@ pub struct Stats {
     /// Each as often as it went to the judge.
     pub candidates: u64,
     pub detecting_seconds: f64,
-    pub exploring_seconds: f64,
-    pub harmless: Vec<AtomicityCandidate>,
-}
-
-/// Where a thread comes to an object again.
-#[derive(Deserialize, Serialize)]
-pub struct AtomicityCandidate {
-    pub stack: Vec<Place>,
 }
 
 /// A place in the source.

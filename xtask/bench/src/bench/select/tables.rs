@@ -29,12 +29,12 @@ pub fn text(frontend: &str, programs: &[Program]) -> String {
     };
     add(
         "Table 2: what a full hunt reports",
-        "races, total | unique | duplication | real | harmful findings | atomicity candidates, total | unique",
+        "races, total | unique | duplication | real | harmful findings",
         &|_, last| repeated(&last.hunt.full.said),
     );
     add(
         "Tables 3 and 4: full against guided",
-        "phase 1, one schedule | phase 1, all schedules | atomicity | end to end | bound | \
+        "phase 1, one schedule | phase 1, all schedules | end to end | bound | \
          missed, one schedule, % | missed, % | missed | real missed | harmful missed | guided alone",
         &overall,
     );
@@ -154,16 +154,12 @@ fn each(total: usize, unique: usize) -> Cell {
 }
 
 fn repeated(full: &Report) -> Vec<Cell> {
-    let atomicity = &full.stats.harmless;
-    let unique: BTreeSet<_> = atomicity.iter().map(|c| c.stack.first()).collect();
     vec![
         number(predictions(full)),
         number(count(full, races)),
         each(predictions(full), count(full, races)),
         number(count(full, real)),
         number(count(full, harmful)),
-        number(atomicity.len()),
-        number(unique.len()),
     ]
 }
 
@@ -179,11 +175,6 @@ fn overall(all: &[Round], last: &Round) -> Vec<Cell> {
     vec![
         phase(|r| &r.detect, |said| said.stats.detecting_seconds),
         phase(|r| &r.hunt, |said| said.stats.detecting_seconds),
-        match hunt.guided.said.stats.harmless.is_empty() {
-            // Where a race harms under every chosen input, no such runs are made.
-            true => Text("–".into()),
-            false => phase(|r| &r.hunt, |said| said.stats.exploring_seconds),
-        },
         Averaged(ratio(&|r| r.hunt.full.cpu, &|r| r.select.cpu + r.hunt.guided.cpu)),
         Text(format!("{:.0}", ratio(&|r| r.hunt.full.cpu, &|r| r.select.cpu))),
         share(&last.detect),
