@@ -1,4 +1,4 @@
-//@ expect: order
+//@ expect: crash
 // A supervisor that sees a half-updated heartbeat takes the worker for dead, and kills its own process.
 #include <pthread.h>
 #include <signal.h>

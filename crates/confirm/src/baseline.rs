@@ -196,6 +196,8 @@ impl Baseline {
         match own_end {
             _ if self.is_bounded() => self.fifo_plan.extension.ending,
             Some(ended) => ending_like(&self.run, ended.virtual_ns),
+            // A test is expected to end, so its wait for a signal is part of a deadlock in every run.
+            None if self.native.inconclusive() && self.must_end => self.fifo_plan.extension.ending,
             None if self.native.inconclusive() => Ending::Unknown,
             None => Ending::after(self.native_elapsed.as_nanos() as u64),
         }

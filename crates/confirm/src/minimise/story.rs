@@ -68,6 +68,10 @@ pub(super) fn of_switch(
     outcome: Outcome,
     is_harness: &dyn Fn(&Step) -> bool,
 ) -> Option<Swap> {
+    // Such a switch only ends the thread's own wait early. The preemption that has held the other thread back explains the failure.
+    if needed.timeout && needed.to == needed.of {
+        return None;
+    }
     let turns: Vec<Deviation> = deviations(&story.switches);
     // The turn may have gone to another thread than the one that is named.
     let at_point = |d: &Deviation| (d.process, d.of, d.point, d.waits);

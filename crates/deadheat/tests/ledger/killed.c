@@ -6,7 +6,7 @@
 static atomic_int phase;
 
 static void *work(void *unused) {
-    if (phase == 1) system("kill -9 $PPID; sleep 60");
+    if (phase == 1) system("kill -9 $PPID");
     return unused;
 }
 
