@@ -75,7 +75,8 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     models(dist, part::MODELS_WITH_TOUCHES, &["-mllvm", "-deadheat-touches"])?;
     fs::create_dir_all(dist.join(part::INCLUDE))?;
     let sources = layout::root().join("crates/runtime");
-    for header in [part::HEADER, part::GCC_HEADER, part::API_HEADER] {
+    for header in [part::HEADER, part::GCC_HEADER, part::API_HEADER].into_iter().chain(part::CXX_HEADERS) {
+        fs::create_dir_all(dist.join(header).with_file_name(""))?;
         place(&sources.join(header), &dist.join(header))?;
     }
     fs::create_dir_all(dist.join(part::API_HEADERS))?;

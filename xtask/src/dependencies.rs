@@ -109,7 +109,7 @@ const CASE_PACKAGES: &[(&str, Package)] = &[
         Package {
             name: "libc++-22-dev",
             shows: "/usr/lib/llvm-22/lib/libc++.so",
-            purpose: "explored cases with libc++",
+            purpose: "the cases and tests with libc++",
         },
     ),
     (

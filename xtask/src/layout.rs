@@ -68,6 +68,11 @@ pub mod part {
     pub const HEADER: &str = "include/deadheat.h";
     /// What gcc reads first under `--frontend=gcc`.
     pub const GCC_HEADER: &str = "include/deadheat_gcc.h";
+    /// The headers that stand in front of those of the C++ standard libraries.
+    pub const CXX_HEADERS: [&str; 2] = [
+        "include/deadheat_cxx/bits/basic_string.tcc",
+        "include/deadheat_cxx/__string/extern_template_lists.h",
+    ];
     /// The C++ header for generated tests.
     pub const API_HEADER: &str = "include/deadheat_api.hpp";
     /// The directory of the headers that it includes.

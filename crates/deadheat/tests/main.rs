@@ -5,6 +5,7 @@ mod causes;
 mod compatibility;
 mod containers;
 mod debugger;
+mod differential;
 mod driver_forms;
 mod driver_plan;
 mod durability;

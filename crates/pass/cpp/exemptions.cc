@@ -20,6 +20,21 @@ static cl::list<std::string> Ignorelists("deadheat-ignorelist", cl::Hidden, cl::
 // The attribute of an exempt function. The front end uses the same name.
 static constexpr StringRef Exempt = "no_sanitize_thread";
 
+// The attribute of a function that is exempt although the program has not asked for that.
+static constexpr StringRef OfLibrary = "deadheat.library";
+
+// Whether a function of the C++ standard library has accesses that race in uses which the standard allows.
+static bool racesInCorrectUse(StringRef Name) {
+  static constexpr StringRef Starts[] = {
+      // libstdc++: a cache in the locale that all threads share; the pointer of `atomic<shared_ptr>`, whose lock is released with
+      // relaxed order; a stream's fill character, which is set when it is first read.
+      "_ZNKSt5ctypeIcE6narrowEcc", "_ZNKSt10_Sp_atomicI", "_ZNSt10_Sp_atomicI", "_ZNKSt9basic_iosIcSt11char_traitsIcEE4fillEv",
+      // libc++: each output to `cout` resets its width, and may set its fill character.
+      "_ZNSt3__18ios_base5width", "_ZNKSt3__19basic_iosIcNS_11char_traitsIcEEE4fill", "_ZNSt3__111_FillHelperI",
+      "_ZNSt3__118_SentinelValueFillI"};
+  return any_of(Starts, [&](StringRef Start) { return Name.starts_with(Start); });
+}
+
 static bool isListed(const SpecialCaseList &List, const Function &F) {
   auto Has = [&](StringRef Prefix, StringRef Name) {
     return List.inSectionBlame("thread", Prefix, Name) > List.inSectionBlame("thread", Prefix, Name, "sanitize");
@@ -53,6 +68,10 @@ static void markExemptFunctions(Module &M) {
     bool IsLeftOut = SanitizeThread ? !F.hasFnAttribute(Attribute::SanitizeThread) : List && isListed(*List, F);
     if (IsLeftOut || F.hasFnAttribute(Attribute::DisableSanitizerInstrumentation))
       F.addFnAttr(Exempt);
+    else if (racesInCorrectUse(F.getName())) {
+      F.addFnAttr(Exempt);
+      F.addFnAttr(OfLibrary);
+    }
   }
 }
 
@@ -72,5 +91,7 @@ static void disarmSanitizerPass(StringRef Pass, Any IR) {
 }
 
 extern "C" int dh_is_exempt(LLVMValueRef function) { return unwrap<Function>(function)->hasFnAttribute(Exempt); }
+
+extern "C" int dh_is_exempt_in_library(LLVMValueRef function) { return unwrap<Function>(function)->hasFnAttribute(OfLibrary); }
 
 extern "C" int dh_has_sanitize_thread() { return SanitizeThread; }

@@ -20,7 +20,8 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, found: &mut Vec<Statement>) {
         "dup2" | "dup3" => (SiteKind::Read, 1),
         "read" | "pread" | "pread64" | "readv" | "write" | "pwrite" | "pwrite64" | "writev" | "recv" | "recvfrom"
         | "recvmsg" | "send" | "sendto" | "sendmsg" | "accept" | "accept4" | "lseek" | "lseek64" | "fsync"
-        | "fdatasync" | "ftruncate" | "ftruncate64" | "dup" => (SiteKind::Read, 0),
+        | "fdatasync" | "ftruncate" | "ftruncate64" | "dup" | "preadv" | "pwritev" | "bind" | "listen" | "fstat"
+        | "fstat64" | "epoll_ctl" | "epoll_wait" | "epoll_pwait" | "eventfd_read" | "eventfd_write" => (SiteKind::Read, 0),
         "fclose" => return of_stream(call, SiteKind::Write, 0, found),
         "fprintf" | "vfprintf" | "fscanf" | "__isoc99_fscanf" | "fgetc" | "getc" | "fseek" | "fseeko" | "ftell"
         | "ftello" | "rewind" | "feof" | "ferror" => return of_stream(call, SiteKind::Read, 0, found),

@@ -197,6 +197,11 @@ impl<'a> Detector<'a> {
             (_, Extent::Dynamic(length) | Extent::Sent { length, .. }) => {
                 self.range_call(pointer, ir.widen(length), writes, statement.desc)
             }
+            (_, Extent::Measured(measure, operand)) => {
+                let name = if writes { "dh_measured_w" } else { "dh_measured_r" };
+                let arguments = [pointer, operand, desc, ir.int32(measure as i32)];
+                self.call(name, C_CONVENTION, &[ir.ptr, ir.i64, ir.ptr, ir.i32], &arguments)
+            }
             (_, Extent::CString) => self.call("dh_cstring_r", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
             (_, Extent::CopyOf(source)) => self.range_call(pointer, string_size(ir, source), writes, statement.desc),
             (_, Extent::Appended(source)) => {

@@ -15,16 +15,17 @@ use std::ffi::c_int;
 
 unsafe extern "C" {
     fn dh_is_exempt(function: Value) -> c_int;
+    fn dh_is_exempt_in_library(function: Value) -> c_int;
     fn dh_has_sanitize_thread() -> c_int;
 }
 
-/// Removes the statements that a function's exemption covers, and says whether there were any.
+/// Removes the statements that a function's exemption covers, and says whether the program has asked for that.
 pub fn apply(function: Value, watched: &mut Watched) -> bool {
     let before = watched.statements.len();
     if llvm!(dh_is_exempt(function)) != 0 {
         watched.statements.retain(|statement| !is_own_access(statement));
     }
-    watched.statements.len() < before
+    watched.statements.len() < before && llvm!(dh_is_exempt_in_library(function)) == 0
 }
 
 /// Marks a module that is compiled with `-fsanitize=thread`.

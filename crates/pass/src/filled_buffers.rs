@@ -3,8 +3,10 @@
 //! others could be ordered by. What a call reads (`write`, `send`) has no such site: whoever gets the data comes after it.
 
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
+use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
+use deadheat_wire::measure::Measure;
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntNE, LLVMIntSGT};
 use llvm_sys::core::*;
 use llvm_sys::prelude::LLVMUseRef;
@@ -15,6 +17,8 @@ const TIME: u64 = 16;
 const BROKEN_DOWN_TIME: u64 = 56;
 const FILE_STATUS: u64 = 144;
 const POINTER: u64 = 8;
+const EPOLL_EVENT: u64 = 12;
+const TIME_TEXT: u64 = 26;
 
 /// Adds the statements for what a call of this function writes; `checked`: it is the variant of _FORTIFY_SOURCE, whose
 /// arguments may stand elsewhere.
@@ -90,14 +94,61 @@ impl Filled<'_> {
             && is(self.call, result as u8)
     }
 
-    fn write(&mut self, pointer: Value, length: Value) {
-        if is_plain_pointer(pointer) && constant(length) != Some(0) {
-            let site = Statement::access(self.call, SiteKind::Write, pointer, Extent::Dynamic(length));
+    fn access(&mut self, kind: SiteKind, pointer: Value, extent: Extent) {
+        if is_plain_pointer(pointer) {
             self.found.push(Statement {
                 before: self.before,
-                ..site
+                ..Statement::access(self.call, kind, pointer, extent)
             });
         }
+    }
+
+    fn write(&mut self, pointer: Value, length: Value) {
+        if constant(length) != Some(0) {
+            self.access(SiteKind::Write, pointer, Extent::Dynamic(length));
+        }
+    }
+
+    /// The result if it is positive, and else 0, with 64 bits.
+    fn count(&self) -> Value {
+        self.ir.position(self.before, self.call);
+        let zero = llvm!(LLVMConstNull(LLVMTypeOf(self.call)));
+        self.if_so(self.ir.compare(LLVMIntSGT, self.call, zero), self.ir.widen(self.call))
+    }
+
+    /// The string at argument `n`, if that is the result.
+    fn string_if_given_back(&mut self, n: u32) {
+        self.ir.position(self.before, self.call);
+        let same = self.ir.compare(LLVMIntEQ, self.call, self.argument(n));
+        let extent = measured::string(self.ir, Some(self.if_so(same, self.ir.int(u64::MAX))));
+        self.access(SiteKind::Write, self.argument(n), extent);
+    }
+
+    /// The text that was printed into the first argument, with its terminator. Argument `room` may limit it.
+    fn printed(&mut self, room: Option<u32>) {
+        let length = self.ir.add(self.count(), self.ir.int(1));
+        let length = room.map_or(length, |n| measured::minimum(self.ir, length, self.argument(n)));
+        self.write(self.argument(0), length);
+    }
+
+    /// An integer of this size at argument `n`, unless that is null or the condition fails.
+    fn optional(&mut self, n: u32, bytes: u64, condition: Value) {
+        let is_given = self.ir.compare(LLVMIntNE, self.argument(n), llvm!(LLVMConstNull(self.ir.ptr)));
+        let length = self.if_so(self.ir.and(is_given, condition), self.ir.int(bytes));
+        self.write(self.argument(n), length);
+    }
+
+    /// The status at argument `n` of a child that the call has waited for.
+    fn child_status(&mut self, n: u32) {
+        let has_child = self.ir.compare(LLVMIntNE, self.count(), self.ir.int(0));
+        self.optional(n, 4, has_child);
+    }
+
+    /// The C library's own variable that the result points to.
+    fn static_result(&mut self, bytes: u64) {
+        self.ir.position(self.before, self.call);
+        let any = self.ir.compare(LLVMIntNE, self.call, llvm!(LLVMConstNull(self.ir.ptr)));
+        self.write(self.call, self.if_so(any, self.ir.int(bytes)));
     }
 
     /// So many bytes if the condition holds, else none.
@@ -107,20 +158,19 @@ impl Filled<'_> {
 
     /// So many items as the result says, if it is positive.
     fn counted(&mut self, n: u32, item: Option<Value>) {
-        self.ir.position(self.before, self.call);
-        let any = self.ir.compare(LLVMIntSGT, self.call, self.ir.int(0));
-        let bytes = item.map_or(self.call, |size| self.ir.multiply(self.call, size));
-        let length = self.if_so(any, bytes);
-        self.write(self.argument(n), length);
+        let count = self.count();
+        self.write(self.argument(n), item.map_or(count, |size| self.ir.multiply(count, size)));
     }
 
-    /// What was received, unless the flags ask for the length of what is thrown away (`MSG_TRUNC`).
-    fn received(&mut self, flags: u32) {
+    /// What was received. With `MSG_TRUNC` in argument `flags`, the result can exceed the room, and a stream's data is thrown away.
+    fn received(&mut self, measure: Measure, room: Option<u32>, flags: u32) {
         const MSG_TRUNC: i32 = 0x20;
-        self.ir.position(self.before, self.call);
-        let truncates = self.ir.and(self.argument(flags), self.ir.int32(MSG_TRUNC));
-        let stores = self.ir.compare(LLVMIntEQ, truncates, self.ir.int32(0));
-        self.counted(1, Some(self.if_so(stores, self.ir.int(1))));
+        let (ir, count) = (self.ir, self.count());
+        let count = room.map_or(count, |n| measured::minimum(ir, count, self.argument(n)));
+        let truncates = ir.compare(LLVMIntNE, ir.and(self.argument(flags), ir.int32(MSG_TRUNC)), ir.int32(0));
+        let descriptor = self.if_so(truncates, ir.add(ir.widen(self.argument(0)), ir.int(1)));
+        let operand = measured::packed(ir, descriptor, 32, count);
+        self.access(SiteKind::Write, self.argument(1), Extent::Measured(measure, operand));
     }
 
     /// So many bytes if the result is zero.
@@ -163,17 +213,7 @@ impl Filled<'_> {
     /// The token that the result points to, if there is one, was read. Whether its end was written or was there is not known.
     fn token(&mut self) {
         self.ir.position(self.before, self.call);
-        let any = self.ir.compare(LLVMIntNE, self.call, llvm!(LLVMConstNull(self.ir.ptr)));
-        let site = Statement::access(
-            self.call,
-            SiteKind::Read,
-            self.call,
-            Extent::Dynamic(self.if_so(any, self.ir.int(1))),
-        );
-        self.found.push(Statement {
-            before: self.before,
-            ..site
-        });
+        self.access(SiteKind::Read, self.call, measured::string(self.ir, None));
     }
 
     /// The terminator that was written over the delimiter after a token. It precedes the position that argument `n` points to.
@@ -190,14 +230,26 @@ impl Filled<'_> {
         self.write(end, length);
     }
 
-    /// The first byte of each argument from `first` on that was converted.
-    fn converted(&mut self, first: u32) {
+    /// Each argument from `first` on that was converted. It has as many bytes as `sizes` says, where 0 stands for a string.
+    fn converted(&mut self, first: u32, sizes: &[u64]) {
         self.ir.position(self.before, self.call);
-        for n in first..ir::argument_count(self.call) {
+        for (n, size) in (first..ir::argument_count(self.call)).zip(sizes) {
             let more = llvm!(LLVMConstInt(LLVMTypeOf(self.call), u64::from(n - first), 1));
             let done = self.ir.compare(LLVMIntSGT, self.call, more);
-            let length = self.if_so(done, self.ir.int(1));
-            self.write(self.argument(n), length);
+            let extent = match size {
+                0 => measured::string(self.ir, Some(self.if_so(done, self.ir.int(u64::MAX)))),
+                size => Extent::Dynamic(self.if_so(done, self.ir.int(*size))),
+            };
+            self.access(SiteKind::Write, self.argument(n), extent);
+        }
+    }
+
+    /// The arguments that the format of `scanf` in argument `n` has converted, if that is a constant.
+    fn scanned(&mut self, n: u32) {
+        let global = llvm!(LLVMIsAGlobalVariable(self.argument(n)));
+        let is_constant = !global.is_null() && llvm!(LLVMIsGlobalConstant(global)) != 0;
+        if let Some(format) = is_constant.then(|| ir::initial_string(global)).flatten() {
+            self.converted(n + 1, &deadheat_wire::format::scanned_sizes(&format));
         }
     }
 
@@ -224,14 +276,32 @@ impl Filled<'_> {
             }
             "calloc" if self.shaped("nn", 'p') => self.allocated(Some(self.argument(1))),
             "read" | "pread" | "pread64" if self.shaped("ipn", 'n') => self.counted(1, None),
-            "recv" | "recvfrom" if !checked && self.shaped("ipni", 'n') => self.received(3),
-            "recv" | "recvfrom" if checked && self.shaped("ipnni", 'n') => self.received(4),
+            "recv" | "recvfrom" if !checked && self.shaped("ipni", 'n') => self.received(Measure::Received, Some(2), 3),
+            "recv" | "recvfrom" if checked && self.shaped("ipnni", 'n') => self.received(Measure::Received, Some(2), 4),
+            "recvmsg" if self.shaped("ipi", 'n') => self.received(Measure::ScatteredMessage, None, 2),
+            "readv" | "preadv" | "preadv64" if self.shaped("ipi", 'n') => {
+                self.access(SiteKind::Write, self.argument(1), Extent::Measured(Measure::Scattered, self.count()));
+            }
+            "poll" | "ppoll" if self.shaped("pn", 'i') => {
+                let is_ready = self.ir.compare(LLVMIntNE, self.count(), self.ir.int(0));
+                let extent = Extent::Measured(Measure::PollResults, self.if_so(is_ready, self.argument(1)));
+                self.access(SiteKind::Write, self.argument(0), extent);
+            }
+            "epoll_wait" | "epoll_pwait" if self.shaped("ipi", 'i') => self.counted(1, Some(self.ir.int(EPOLL_EVENT))),
+            "wait" if self.shaped("p", 'i') => self.child_status(0),
+            "waitpid" if self.shaped("ipi", 'i') => self.child_status(1),
+            "socketpair" if self.shaped("iiip", 'i') => self.if_zero(3, 8),
+            "sem_getvalue" if self.shaped("pp", 'i') => self.if_zero(1, 4),
+            "sprintf" | "vsprintf" if self.shaped("p", 'i') => self.printed(None),
+            "snprintf" | "vsnprintf" if self.shaped("pn", 'i') => self.printed(Some(1)),
+            "localtime" | "gmtime" if self.shaped("p", 'p') => self.static_result(BROKEN_DOWN_TIME),
+            "ctime" | "asctime" if self.shaped("p", 'p') => self.static_result(TIME_TEXT),
             "readlink" if self.shaped("ppn", 'n') => self.counted(1, None),
             "getrandom" if self.shaped("pni", 'n') => self.counted(0, None),
             "fread" | "fread_unlocked" if !checked && self.shaped("pnnp", 'n') => {
                 self.counted(0, Some(self.argument(1)));
             }
-            "fgets" | "fgets_unlocked" | "getcwd" | "gets" if self.shaped("p", 'p') => self.if_given_back(0, 1),
+            "fgets" | "fgets_unlocked" | "getcwd" | "gets" if self.shaped("p", 'p') => self.string_if_given_back(0),
             "strtok" if self.shaped("pp", 'p') => self.token(),
             "strtok_r" | "__strtok_r" if self.shaped("ppp", 'p') => {
                 self.token();
@@ -244,12 +314,12 @@ impl Filled<'_> {
             }
             "strftime" if self.shaped("pnpp", 'n') => self.counted(0, None),
             "posix_memalign" if self.shaped("pnn", 'i') => self.if_zero(0, POINTER),
-            "inet_pton" if self.shaped("ipp", 'i') => self.converted(2),
-            "realpath" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
-            "strerror_r" if self.shaped("ipn", 'p') => self.if_given_back(1, 1),
-            "inet_ntop" if self.shaped("ipp", 'p') => self.if_given_back(2, 1),
+            "inet_pton" if self.shaped("ipp", 'i') => self.converted(2, &[4]),
+            "realpath" if self.shaped("pp", 'p') => self.string_if_given_back(1),
+            "strerror_r" if self.shaped("ipn", 'p') => self.string_if_given_back(1),
+            "inet_ntop" if self.shaped("ipp", 'p') => self.string_if_given_back(2),
             "localtime_r" | "gmtime_r" if self.shaped("pp", 'p') => self.if_given_back(1, BROKEN_DOWN_TIME),
-            "asctime_r" | "ctime_r" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
+            "asctime_r" | "ctime_r" if self.shaped("pp", 'p') => self.string_if_given_back(1),
             "getline" if self.shaped("ppp", 'n') => self.line(),
             "getdelim" | "__getdelim" if self.shaped("ppip", 'n') => self.line(),
             "clock_gettime" | "clock_getres" if self.shaped("ip", 'i') => self.if_zero(1, TIME),
@@ -260,25 +330,12 @@ impl Filled<'_> {
             "pipe2" if self.shaped("pi", 'i') => self.if_zero(0, 8),
             "getaddrinfo" if self.shaped("pppp", 'i') => self.if_zero(3, POINTER),
             "sscanf" | "__isoc99_sscanf" | "__isoc23_sscanf" | "fscanf" | "__isoc99_fscanf" | "__isoc23_fscanf"
-                if self.shaped("pp", 'i') && self.in_order(1) =>
+                if self.shaped("pp", 'i') =>
             {
-                self.converted(2);
+                self.scanned(1);
             }
-            "scanf" | "__isoc99_scanf" | "__isoc23_scanf" if self.shaped("p", 'i') && self.in_order(0) => {
-                self.converted(1);
-            }
+            "scanf" | "__isoc99_scanf" | "__isoc23_scanf" if self.shaped("p", 'i') => self.scanned(0),
             _ => {}
         }
-    }
-
-    /// Whether an argument is a format known here, whose conversions name no arguments by number.
-    fn in_order(&self, n: u32) -> bool {
-        llvm!({
-            let global = LLVMIsAGlobalVariable(self.argument(n));
-            if global.is_null() || LLVMIsGlobalConstant(global) == 0 {
-                return false;
-            }
-            ir::initial_string(global).is_some_and(|text| !text.contains(&b'$'))
-        })
     }
 }

@@ -178,6 +178,7 @@ fn detecting_body(ir: &Ir, tables: &mut Tables, plain: Value, statements: &[Stat
             success: mapped(s.success),
             extent: match s.extent {
                 Extent::Dynamic(length) => Extent::Dynamic(mapped(length)),
+                Extent::Measured(measure, operand) => Extent::Measured(measure, mapped(operand)),
                 Extent::CopyOf(source) => Extent::CopyOf(mapped(source)),
                 Extent::Appended(source) => Extent::Appended(mapped(source)),
                 Extent::Sent { descriptor, length } => Extent::Sent {

@@ -1,17 +1,23 @@
 //! The small objects that functions of the C library access through their arguments, and the strings that `printf` reads.
 //!
-//! Only accesses that every call makes are listed, since each can prove a race. Of a string, that is its first character.
+//! Only accesses that every call makes are listed, since each can prove a race.
 //! Names that programs often give to functions of their own, such as `remove` and `link`, are left out.
 
 use crate::ir::{self, Ir, Value, is_plain_pointer, llvm, operand};
+use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind::{self, Read, ReadWrite, Write};
+use deadheat_wire::format::{self, Argument, Precision};
+use deadheat_wire::measure::Measure;
 use deadheat_wire::object::FLAG_STREAM;
 use llvm_sys::LLVMIntPredicate::LLVMIntEQ;
 use llvm_sys::core::*;
 
 /// The number of an argument, what the call does with it, and the number of bytes.
 type Access = (u32, SiteKind, u64);
+
+/// The number of bytes that stands for a string with its terminator.
+const STRING: u64 = 0;
 
 /// The accesses of each function whose name is on the line.
 const ACCESSES: &[(&str, &[Access])] = &[
@@ -39,23 +45,24 @@ const ACCESSES: &[(&str, &[Access])] = &[
     ("sigemptyset sigfillset", &[(0, Write, 8)]),
     ("sigaddset sigdelset", &[(0, ReadWrite, 8)]),
     ("sigismember", &[(0, Read, 8)]),
-    ("wcslen wcschr wcsrchr wcsdup", &[(0, Read, 4)]),
+    ("wcschr", &[(0, Read, 4)]),
     ("wcscmp wcscasecmp wcscoll", &[(0, Read, 4), (1, Read, 4)]),
-    ("wcscpy wcpcpy", &[(1, Read, 4), (0, Write, 4)]),
-    ("wcscat", &[(0, Read, 4), (1, Read, 4)]),
+    ("wcscpy wcpcpy", &[(0, Write, 4)]),
+    ("wcscat", &[(0, Read, 4)]),
     (
-        "rawmemchr __xpg_basename inet_addr inet_aton getenv secure_getenv unsetenv perror",
-        &[(0, Read, 1)],
+        "__xpg_basename getenv secure_getenv unsetenv perror",
+        &[(0, Read, STRING)],
     ),
+    ("inet_addr inet_aton", &[(0, Read, 1)]),
     (
         "open creat fopen opendir stat lstat readlink realpath chdir mkdir rmdir unlink",
-        &[(0, Read, 1)],
+        &[(0, Read, STRING)],
     ),
-    ("openat fstatat unlinkat mkdirat inet_pton", &[(1, Read, 1)]),
-    ("strverscmp setenv rename symlink", &[(0, Read, 1), (1, Read, 1)]),
+    ("openat fstatat unlinkat mkdirat inet_pton", &[(1, Read, STRING)]),
+    ("setenv rename symlink", &[(0, Read, STRING), (1, Read, STRING)]),
 ];
 
-/// The functions with a format, its position, and its position in the variant of `_FORTIFY_SOURCE`.
+/// The functions with a format, its position, and its position in the variant of `_FORTIFY_SOURCE`. Each also has a variant for a `va_list`.
 const FORMATS: [(&str, u32, u32); 6] = [
     ("printf", 0, 1),
     ("fprintf", 1, 2),
@@ -82,58 +89,64 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut V
         .filter(|(names, _)| names.split(' ').any(|known| known == name));
     for &(number, kind, bytes) in listed.flat_map(|(_, accesses)| *accesses) {
         if let Some(pointer) = pointer(number).filter(|pointer| !is_constant(*pointer)) {
-            let length = unless_null(pointer, ir.int(bytes), ir.int(0));
-            found.push(Statement::access(call, kind, pointer, Extent::Dynamic(length)));
+            ir.position(call, call);
+            let extent = match bytes {
+                STRING => measured::string(ir, None),
+                _ => Extent::Dynamic(unless_null(pointer, ir.int(bytes), ir.int(0))),
+            };
+            found.push(Statement::access(call, kind, pointer, extent));
         }
     }
+    let (has_list, name) = name.strip_prefix('v').map_or((false, name), |name| (true, name));
     let Some(&(_, plain, checked)) = FORMATS.iter().find(|(known, ..)| *known == name) else {
         return;
     };
     let position = if is_checked { checked } else { plain };
-    let format = pointer(position).filter(|format| is_constant(*format));
-    let format = format.filter(|format| !llvm!(LLVMIsAGlobalVariable(*format)).is_null());
-    let Some((format, text)) = format.and_then(|format| Some((format, ir::initial_string(format)?))) else {
-        return;
-    };
-    let strings = string_arguments(&text).into_iter();
-    let strings = strings.filter_map(|number| pointer(position + 1 + number));
-    for string in strings.filter(|string| !is_constant(*string)) {
-        // A null pointer is printed as "(null)", so the format stands in for it.
-        let read = Statement::access(call, Read, unless_null(string, string, format), Extent::CString);
-        let flags = if matches!(name, "printf" | "fprintf") {
-            FLAG_STREAM
-        } else {
-            0
-        };
+    let Some(format) = pointer(position) else { return };
+    let flags = FLAG_STREAM * u8::from(matches!(name, "printf" | "fprintf"));
+    let mut read = |pointer: Value, extent: Extent| {
+        let read = Statement::access(call, Read, pointer, extent);
         found.push(Statement { flags, ..read });
+    };
+    let variable = |number: u32| pointer(position + 1 + number).filter(|string| !is_constant(*string));
+    let is_literal = is_constant(format) && !llvm!(LLVMIsAGlobalVariable(format)).is_null();
+    ir.position(call, call);
+    read(format, measured::string(ir, None));
+    match is_literal.then(|| ir::initial_string(format)).flatten() {
+        // The list is on the thread's own stack and the format may be a constant, and the site of either would be dropped.
+        _ if has_list => {
+            let list = pointer(position + 1).map(|list| ir.pointer(ir.address(list), 0));
+            list.into_iter()
+                .for_each(|list| read(list, Extent::Measured(Measure::FormatStrings, ir.address(format))));
+        }
+        Some(text) => {
+            for (argument, number) in format::arguments(&text).zip(0..) {
+                let (Argument::String(precision), Some(string)) = (argument, variable(number)) else {
+                    continue;
+                };
+                let limit = match precision {
+                    Precision::Unlimited => None,
+                    Precision::Fixed(characters) => Some(ir.int(characters.into())),
+                    Precision::Previous if ir::is_integer(operand(call, position + number), 32) => {
+                        Some(ir.widen(operand(call, position + number)))
+                    }
+                    Precision::Previous => continue,
+                };
+                read(string, measured::string(ir, limit));
+            }
+        }
+        None => {
+            for (string, number) in (0..ir::argument_count(call)).filter_map(|number| Some((variable(number)?, number)))
+            {
+                read(
+                    string,
+                    measured::with_count(ir, Measure::FormatArgument, format, ir.int(number.into())),
+                );
+            }
+        }
     }
 }
 
 fn is_constant(pointer: Value) -> bool {
     llvm!(crate::shim::dh_is_constant_data(pointer)) != 0
-}
-
-/// The arguments after a format that are read up to their terminator. The list ends at a conversion that is not standard.
-fn string_arguments(format: &[u8]) -> Vec<u32> {
-    let (mut strings, mut argument, mut rest) = (Vec::new(), 0, format);
-    while let Some(start) = rest.iter().position(|byte| *byte == b'%') {
-        rest = &rest[start + 1..];
-        let length = rest
-            .iter()
-            .take_while(|byte| b"0123456789-+ #'.*hljztLq".contains(byte));
-        let (modifiers, conversion) = rest.split_at(length.count());
-        argument += modifiers.iter().filter(|byte| **byte == b'*').count() as u32;
-        match conversion.first() {
-            Some(b'%' | b'm') => {}
-            Some(letter) if b"diouxXeEfFgGaAcspn".contains(letter) => {
-                if *letter == b's' && !modifiers.iter().any(|byte| b".l".contains(byte)) {
-                    strings.push(argument);
-                }
-                argument += 1;
-            }
-            _ => break,
-        }
-        rest = &conversion[1..];
-    }
-    strings
 }

@@ -1,15 +1,16 @@
 //! Calls whose effect on memory is known by name: the C library's memory and string functions, LLVM's
 //! memory and masked intrinsics, libatomic, and what frees.
 //!
-//! A name counts only if the module does not define it and the arguments have the right shape. A
-//! function that may stop early (`strcmp`) or skip lanes (masked intrinsics) gives an inexact claim.
+//! A name counts only if the module does not define it and the arguments have the right shape. The runtime measures how far a
+//! function reads that may stop early (`strcmp`). One that may skip lanes (masked intrinsics) gives an inexact claim.
 
 use crate::descriptors;
 use crate::filled_buffers;
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
-use crate::lock_lifetime;
+use crate::{lock_lifetime, measured};
 use crate::statement::{Extent, Statement, result_of};
 use deadheat_model::{MemoryOrder, SiteKind};
+use deadheat_wire::measure::Measure;
 use deadheat_wire::object::{FLAG_INEXACT, FLAG_STREAM, FLAG_VOLATILE};
 use llvm_sys::LLVMIntPredicate;
 use llvm_sys::core::*;
@@ -17,10 +18,17 @@ use llvm_sys::core::*;
 /// Adds the statements that a call of a known function stands for.
 pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
     let callee = llvm!(LLVMIsAFunction(LLVMGetCalledValue(call)));
-    if callee.is_null() || llvm!(LLVMIsDeclaration(callee)) == 0 {
+    if callee.is_null() {
         return;
     }
-    let name = ir::name(callee);
+    let (name, is_declared) = (ir::name(callee), llvm!(LLVMIsDeclaration(callee)) != 0);
+    let is_precompiled = is_declared || llvm!(LLVMGetLinkage(callee)) == llvm_sys::LLVMLinkage::LLVMAvailableExternallyLinkage;
+    if is_precompiled || name.starts_with(crate::cxx_calls::PUT_CHARACTERS) {
+        crate::cxx_calls::of_call(ir, call, &name, found);
+    }
+    if !is_declared {
+        return;
+    }
     let call = Call { ir, call, found };
     if let Some(intrinsic) = name.strip_prefix("llvm.") {
         call.intrinsic(intrinsic);
@@ -122,10 +130,6 @@ impl Call<'_> {
         self.add(SiteKind::Write, self.argument(n), extent, 0);
     }
 
-    fn may_read(&mut self, n: u32, extent: Extent) {
-        self.add(SiteKind::Read, self.argument(n), extent, FLAG_INEXACT);
-    }
-
     /// As many bytes as argument `n` says.
     fn bytes(&self, n: u32) -> Extent {
         let length = self.argument(n);
@@ -135,32 +139,27 @@ impl Call<'_> {
         }
     }
 
-    /// The same of a function that may stop early: a length in a register tells the runtime that the first byte is sure.
-    fn at_most(&self, n: u32) -> Extent {
-        Extent::Dynamic(self.argument(n))
-    }
-
-    /// At most as many bytes of a string as another argument says.
-    fn string_at_most(&self, string: u32, limit: u32) -> Extent {
-        self.until_byte(string, limit, None)
-    }
-
-    /// The bytes up to the first `byte`, or the terminator, within a limit. A large limit (`INT_MAX`) often stands for none, so they are
-    /// measured then. Under a small limit a string may lack a terminator, and measuring could read further than the call does.
-    fn until_byte(&self, string: u32, limit: u32, byte: Option<Value>) -> Extent {
-        const LARGE: u64 = 4096;
-        let (ir, limit) = (self.ir, self.argument(limit));
-        if constant(limit).is_some_and(|bytes| bytes < LARGE) {
-            return Extent::Dynamic(limit);
+    /// Reads the strings of the first two arguments as far as they are compared.
+    fn compares(&mut self, measure: Measure, limit: Option<u32>) {
+        for (own, other) in [(0, 1), (1, 0)] {
+            let limit = limit.map(|n| self.argument(n));
+            self.read(own, measured::compared(self.ir, measure, self.argument(other), limit));
         }
-        ir.position(self.call, self.call);
-        let is_large = ir.compare(LLVMIntPredicate::LLVMIntUGE, limit, ir.int(LARGE));
-        let measured = ir.select(is_large, ir.add(limit, ir.int(u64::MAX)), ir.int(0));
-        let length = match byte {
-            Some(byte) => crate::plain_body::bytes_before(ir, self.argument(string), byte, measured),
-            None => crate::plain_body::bounded_length(ir, self.argument(string), measured),
-        };
-        Extent::Dynamic(ir.select(is_large, ir.add(length, ir.int(1)), limit))
+    }
+
+    /// A string, or as many of its bytes as argument `limit` says.
+    fn string_at_most(&self, limit: u32) -> Extent {
+        measured::string(self.ir, Some(self.argument(limit)))
+    }
+
+    /// A rule whose operand is the address in argument `n`.
+    fn beside(&self, measure: Measure, n: u32) -> Extent {
+        Extent::Measured(measure, self.ir.address(self.argument(n)))
+    }
+
+    /// As many wide characters as argument `n` says.
+    fn wide(&self, n: u32) -> Extent {
+        Extent::Dynamic(self.ir.multiply(self.argument(n), self.ir.int(size_of::<char>() as u64)))
     }
 
     /// The checked part of a mapping that is removed. A reservation can have gigabytes, and the check costs memory for each byte.
@@ -181,7 +180,9 @@ impl Call<'_> {
     }
 
     fn library(mut self, name: &str, checked: bool) -> Self {
-        use Extent::{Appended, CString, CopyOf};
+        use Extent::{Appended, CString, CopyOf, Measured};
+        let (ir, name) = (self.ir, name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_"));
+        ir.position(self.call, self.call);
         match name {
             "memcpy" | "memmove" | "mempcpy" if self.shaped("ppn") => {
                 self.read(1, self.bytes(2));
@@ -197,48 +198,60 @@ impl Call<'_> {
                 self.read(0, self.bytes(2));
                 self.write(1, self.bytes(2));
             }
-            "strnlen" | "strndup" | "__strndup" if self.shaped("pn") => self.may_read(0, self.string_at_most(0, 1)),
-            "strtol" | "strtoul" | "strtoll" | "strtoull" | "strtod" | "strtof" | "strtold" | "strtoimax"
-            | "strtoumax" | "__isoc23_strtol" | "__isoc23_strtoul" | "__isoc23_strtoll" | "__isoc23_strtoull"
-            | "atoi" | "atol" | "atoll" | "atof" | "strspn" | "strcspn" | "strpbrk" | "strchrnul" | "sscanf"
-            | "__isoc99_sscanf" | "__isoc23_sscanf"
-                if self.shaped("p") =>
-            {
-                self.read(0, Extent::Bytes(1));
+            "wmemcpy" | "wmemmove" | "wmempcpy" if self.shaped("ppn") => {
+                self.read(1, self.wide(2));
+                self.write(0, self.wide(2));
             }
-            "puts" | "fputs" | "fputs_unlocked" if self.shaped("p") => self.read(0, CString),
-            "strstr" | "strcasestr" if self.shaped("pp") => self.may_read(1, CString),
-            "strcasecmp" | "strcoll" if self.shaped("pp") => {
-                self.may_read(0, CString);
-                self.may_read(1, CString);
+            "wmemset" if self.shaped("pin") => self.write(0, self.wide(2)),
+            "wcslen" | "wcsrchr" | "wcsdup" if self.shaped("p") => self.read(0, Measured(Measure::WideString, ir.int(0))),
+            "wcscpy" | "wcpcpy" | "wcscat" if self.shaped("pp") => self.read(1, Measured(Measure::WideString, ir.int(0))),
+            "strnlen" | "strndup" | "__strndup" if self.shaped("pn") => self.read(0, self.string_at_most(1)),
+            "strtol" | "strtoul" | "strtoll" | "strtoull" | "strtoimax" | "strtoumax" if self.shaped("ppi") => {
+                self.read(0, Measured(Measure::Number, ir.widen(self.argument(2))));
             }
-            "strncasecmp" if self.shaped("ppn") => {
-                self.may_read(0, self.string_at_most(0, 2));
-                self.may_read(1, self.string_at_most(1, 2));
+            "atoi" | "atol" | "atoll" if self.shaped("p") => self.read(0, Measured(Measure::Number, ir.int(10))),
+            "atof" | "strtod" | "strtof" | "strtold" if self.shaped("p") => {
+                self.read(0, Measured(Measure::Number, ir.int(deadheat_wire::measure::FRACTION)));
             }
+            "sscanf" | "vsscanf" | "puts" | "fputs" | "fputs_unlocked" if self.shaped("p") => self.read(0, CString),
+            "strspn" if self.shaped("pp") => self.read(0, self.beside(Measure::Span, 1)),
+            "strcspn" | "strpbrk" if self.shaped("pp") => self.read(0, self.beside(Measure::ComplementSpan, 1)),
+            "strstr" if self.shaped("pp") => {
+                self.read(0, self.beside(Measure::UntilSubstring, 1));
+                self.read(1, CString);
+            }
+            "strcasestr" if self.shaped("pp") => {
+                self.read(0, self.beside(Measure::UntilSubstringIgnoringCase, 1));
+                self.read(1, CString);
+            }
+            "strcasecmp" if self.shaped("pp") => self.compares(Measure::ComparedIgnoringCase, None),
+            "strncasecmp" if self.shaped("ppn") => self.compares(Measure::ComparedIgnoringCase, Some(2)),
             "strncat" if self.shaped("ppn") => {
                 self.read(0, CString);
-                self.may_read(1, self.string_at_most(1, 2));
+                self.read(1, self.string_at_most(2));
+                let end = ir.offset(self.argument(0), crate::plain_body::string_length(ir, self.argument(0)));
+                let added = crate::plain_body::bounded_length(ir, self.argument(1), self.argument(2));
+                self.add(SiteKind::Write, end, Extent::Dynamic(ir.add(added, ir.int(1))), 0);
             }
-            "strtok" if self.shaped("pp") => self.add(SiteKind::Write, strtok_position(self.ir), Extent::Bytes(8), 0),
+            "strtok" if self.shaped("pp") => {
+                self.add(SiteKind::Write, strtok_position(ir), Extent::Bytes(8), 0);
+                self.write(0, self.beside(Measure::TokenEnd, 1));
+            }
             "strtok_r" | "__strtok_r" if self.shaped("ppp") => self.write(2, Extent::Bytes(8)),
             "strsep" | "__strsep_g" if self.shaped("pp") => self.read(0, Extent::Bytes(8)),
-            "snprintf" | "vsnprintf" if self.shaped("pn") => {
-                self.add(SiteKind::Write, self.argument(0), self.at_most(1), FLAG_INEXACT);
-            }
-            "sprintf" | "vsprintf" if self.shaped("p") => self.write(0, Extent::Bytes(1)),
-            "fwrite" | "fwrite_unlocked" if self.shaped("pnnp") => {
-                self.may_read(0, Extent::Dynamic(self.items(2, 1, 1)));
-            }
-            // Each element is compared, and a merge begins with the first.
-            "qsort" if self.shaped("pnnp") => {
-                let elements = Extent::Dynamic(self.items(1, 2, 2));
-                self.may_read(0, elements);
-                self.add(SiteKind::Write, self.argument(0), elements, FLAG_INEXACT);
-            }
+            "fwrite" | "fwrite_unlocked" if self.shaped("pnnp") => self.read(0, Extent::Dynamic(self.items(2, 1, 1))),
+            "qsort" | "qsort_r" if self.shaped("pnnp") => self.write(0, Extent::Dynamic(self.items(1, 2, 2))),
             "write" | "pwrite" | "pwrite64" | "send" | "sendto" if self.shaped("ipn") => {
                 let (descriptor, length) = (self.argument(0), self.argument(2));
-                self.may_read(1, Extent::Sent { descriptor, length });
+                self.add(SiteKind::Read, self.argument(1), Extent::Sent { descriptor, length }, FLAG_INEXACT);
+            }
+            "writev" | "pwritev" | "pwritev64" if self.shaped("ipi") => {
+                let operand = measured::packed(ir, self.argument(0), 32, self.argument(2));
+                self.read(1, Measured(Measure::Gathered, operand));
+            }
+            "sendmsg" if self.shaped("ipi") => {
+                let operand = measured::packed(ir, self.argument(0), 32, ir.int(0));
+                self.read(1, Measured(Measure::GatheredMessage, operand));
             }
             "getline" if self.shaped("ppp") => {
                 self.read(0, Extent::Bytes(8));
@@ -255,31 +268,29 @@ impl Call<'_> {
             "memcmp" | "bcmp" if self.shaped("ppn") => {
                 // LLVM makes it of `strcmp` and `strncmp` with a constant, which stop at the first difference.
                 if (0..2).any(|n| llvm!(crate::shim::dh_is_constant_data(self.argument(n))) != 0) {
-                    self.may_read(0, self.at_most(2));
-                    self.may_read(1, self.at_most(2));
+                    self.compares(Measure::Compared, Some(2));
                 } else {
                     self.read(0, self.bytes(2));
                     self.read(1, self.bytes(2));
                 }
             }
-            "memchr" if self.shaped("pin") => self.may_read(0, self.until_byte(0, 2, Some(self.argument(1)))),
+            "memchr" if self.shaped("pin") => {
+                self.read(0, measured::until(ir, Measure::UntilByte, self.argument(1), Some(self.argument(2))));
+            }
+            "rawmemchr" if self.shaped("pi") => self.read(0, measured::until(ir, Measure::UntilByte, self.argument(1), None)),
             "strlen" | "strdup" | "__strdup" if self.shaped("p") => self.read(0, CString),
             "strrchr" if self.shaped("pi") => self.read(0, CString),
-            "strchr" if self.shaped("pi") => self.may_read(0, CString),
-            "strcmp" if self.shaped("pp") => {
-                self.may_read(0, CString);
-                self.may_read(1, CString);
+            "strchr" | "strchrnul" if self.shaped("pi") => {
+                self.read(0, measured::until(ir, Measure::StringUntilByte, self.argument(1), None));
             }
-            "strncmp" if self.shaped("ppn") => {
-                self.may_read(0, self.string_at_most(0, 2));
-                self.may_read(1, self.string_at_most(1, 2));
-            }
+            "strcmp" | "strcoll" | "strverscmp" if self.shaped("pp") => self.compares(Measure::Compared, None),
+            "strncmp" if self.shaped("ppn") => self.compares(Measure::Compared, Some(2)),
             "strcpy" | "stpcpy" if self.shaped("pp") => {
                 self.read(1, CString);
                 self.write(0, CopyOf(self.argument(1)));
             }
             "strncpy" | "stpncpy" if self.shaped("ppn") => {
-                self.may_read(1, self.string_at_most(1, 2));
+                self.read(1, self.string_at_most(2));
                 self.write(0, self.bytes(2));
             }
             "strlcpy" | "strlcat" if self.shaped("ppn") => {
@@ -291,7 +302,8 @@ impl Call<'_> {
                 };
                 let room = self.ir.add(self.argument(2), self.ir.multiply(kept, self.ir.int(u64::MAX)));
                 let end = self.ir.offset(self.argument(0), kept);
-                self.add(SiteKind::Write, end, Extent::Dynamic(room), FLAG_INEXACT);
+                let written = measured::minimum(ir, room, crate::plain_body::string_size(ir, self.argument(1)));
+                self.add(SiteKind::Write, end, Extent::Dynamic(written), 0);
             }
             "strcat" if self.shaped("pp") => {
                 self.read(0, CString);

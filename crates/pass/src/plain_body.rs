@@ -50,7 +50,9 @@ impl<'a> PlainBody<'a> {
                 let success = success(ir, statement);
                 self.write(statement, "{disp32} nopl ($0)", "r,", &[ir.widen(success)], false)
             }
-            (_, Extent::Dynamic(length)) => self.range(statement, statement.pointer, ir.widen(length)),
+            (_, Extent::Dynamic(length) | Extent::Measured(_, length)) => {
+                self.range(statement, statement.pointer, ir.widen(length))
+            }
             (_, Extent::Sent { descriptor, length }) => {
                 let high = ir.multiply(ir.widen(descriptor), ir.int(1 << 32));
                 self.range(
@@ -153,14 +155,6 @@ pub fn string_length(ir: &Ir, string: Value) -> Value {
 /// Calls `strnlen`.
 pub fn bounded_length(ir: &Ir, string: Value, limit: Value) -> Value {
     call_length(ir, "strnlen", &[string, limit])
-}
-
-/// Calls `memchr`, and returns the offset of the byte, or else the limit.
-pub fn bytes_before(ir: &Ir, start: Value, byte: Value, limit: Value) -> Value {
-    let ty = ir.function_type(ir.ptr, &[ir.ptr, ir.i32, ir.i64]);
-    let found = ir.address(call_library(ir, "memchr", ty, &[start, byte, limit]));
-    let offset = ir.add(found, ir.multiply(ir.address(start), ir.int(u64::MAX)));
-    ir.select(ir.compare(llvm_sys::LLVMIntPredicate::LLVMIntEQ, found, ir.int(0)), limit, offset)
 }
 
 fn call_length(ir: &Ir, name: &str, arguments: &[Value]) -> Value {

@@ -3,6 +3,7 @@
 use crate::ir::{Value, llvm};
 use crate::shim;
 use deadheat_model::{MemoryOrder, SiteKind};
+use deadheat_wire::measure::Measure;
 
 /// How far a statement reaches from its operand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub enum Extent {
     Appended(Value),
     /// As many of so many bytes as a descriptor takes.
     Sent { descriptor: Value, length: Value },
+    /// The bytes that the runtime finds by this rule, with this operand of 64 bits.
+    Measured(Measure, Value),
 }
 
 /// One watched statement.

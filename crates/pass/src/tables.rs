@@ -90,6 +90,7 @@ impl Tables {
             Extent::Bytes(n) => (n, 0),
             Extent::Dynamic(_) | Extent::CopyOf(_) | Extent::Appended(_) => (0, FLAG_DYNAMIC),
             Extent::Sent { .. } => (0, FLAG_DYNAMIC | FLAG_SENT),
+            Extent::Measured(measure, _) => (measure as u32, deadheat_wire::object::FLAGS_MEASURED),
             Extent::CString => (0, FLAG_CSTRING),
             Extent::None => (0, 0),
         };

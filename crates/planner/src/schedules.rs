@@ -81,6 +81,11 @@ impl Schedule {
         }
     }
 
+    /// The schedule in which new and woken threads go first.
+    pub fn newest_first() -> Schedule {
+        Schedule::of(Base::Newest)
+    }
+
     /// The default schedule with this test of the edges between calls of the C library.
     pub(crate) fn at_calls(test: Test, first: &RunSummary) -> Schedule {
         let mut schedule = Schedule::first();

@@ -146,7 +146,7 @@ pub fn evidence(evidence: Evidence) -> &'static str {
     match evidence {
         Evidence::Created => "both threads were paused at these accesses",
         Evidence::Unordered => "one run made both accesses, and nothing ordered them",
-        Evidence::Observed => "the test command's own run made both accesses, and nothing ordered them",
+        Evidence::Observed => "a run that could not be repeated made both accesses, and nothing ordered them",
         Evidence::Happened => "it was reproduced twice with the same schedule",
     }
 }

@@ -31,6 +31,8 @@ pub struct Library {
     pub was_entered: bool,
     /// Whether it is the standard library of a language.
     pub is_language_runtime: bool,
+    /// Whether its hooks show all its synchronisation.
+    pub is_modelled: bool,
 }
 
 /// They are ordered by address.
@@ -61,6 +63,18 @@ pub fn contains(address: u64) -> bool {
 
 fn is_rewritten(image: &Image) -> bool {
     image.code.first().is_some_and(|code| contains(code.start))
+}
+
+/// The paths of the libraries that may synchronise unseen.
+pub fn opaque(images: &[Image]) -> Vec<String> {
+    let mut opaque = system_libraries::opaque(images);
+    let modelled = || {
+        images
+            .iter()
+            .filter(|image| system_libraries::is_libcxx(image) && is_rewritten(image))
+    };
+    opaque.retain(|name| modelled().all(|image| image.name != *name));
+    opaque
 }
 
 /// Those of the `opaque` libraries that do not tell when a thread enters them.
@@ -134,6 +148,7 @@ pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
                 code,
                 was_entered: false,
                 is_language_runtime: system_libraries::is_language_runtime(image),
+                is_modelled: system_libraries::is_libcxx(image),
             },
         );
     }

@@ -125,7 +125,7 @@ impl Observer for Runtime {
 
     fn signal_taken(t: &Thread, signal: i32) {
         systematic::give_up(deadheat_model::execution::Obstacle::External);
-        kernel_edges::told_by(t, kernel_edges::signal_edge(signal));
+        kernel_edges::takes_signal(t, signal);
     }
 
     fn handler_changed_errno(t: &Thread, handler: usize) {
@@ -134,6 +134,7 @@ impl Observer for Runtime {
 
     fn libraries_loaded(images: &[Image], opened: u64) {
         self_check::self_check(images);
+        crate::detect::kernel_order::note_imports(images);
         self_check::libraries(images);
         crate::intercept::library_hooks::attach(images, Some(opened));
     }

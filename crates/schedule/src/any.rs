@@ -200,7 +200,8 @@ impl AnyPolicy {
     pub fn spare_loads(&self, step: u64) -> Option<u32> {
         let base = || match &self.one {
             One::Deviations(policy) => Some(policy.spare_after(step, 1)),
-            One::Fifo(turns) | One::Newest(Newest { turns }) | One::Abreast(Abreast { turns, .. }) => Some(turns.spare()[0]),
+            One::Newest(policy) if policy.is_eager() => None,
+            One::Fifo(turns) | One::Newest(Newest { turns, .. }) | One::Abreast(Abreast { turns, .. }) => Some(turns.spare()[0]),
             _ => None,
         };
         match &self.search {
@@ -214,7 +215,7 @@ impl AnyPolicy {
     pub fn passed_loads(&mut self, count: u32, is_asked: bool) {
         let base_decides = self.search.as_mut().is_none_or(|search| search.passed_loads(count));
         if let One::Fifo(turns)
-        | One::Newest(Newest { turns })
+        | One::Newest(Newest { turns, .. })
         | One::Abreast(Abreast { turns, .. })
         | One::Deviations(Deviations { fifo: turns, .. }) = &mut self.one
             && is_asked

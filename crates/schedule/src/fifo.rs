@@ -7,9 +7,10 @@
 //!
 //! A thread that polls under a lock uses a whole quantum for each item that it waits for. So its quantum shrinks each time
 //! that it ends at a lock. The first n of them cost O(log n) full ones, and a loop that works under a lock is switched often
-//! only after millions of rounds. Locks that are made of atomics, such as Rust's, look like any work on atomics. So a quantum that
+//! only after millions of rounds. It is halved at once if it has ended outside the lock and the next thread has little to do. Locks that are made of atomics, such as Rust's, look like any work on atomics. So a quantum that
 //! ends at an atomic shrinks only if the next thread blocks after a small part of it. The next lengths vary by a fixed random
-//! sequence, or they could end inside the lock every time.
+//! sequence, or they could end inside the lock every time. A test may start its poller anew in each round, so a thread begins with the
+//! quantum of an older one that has ended.
 //!
 //! A timed wait runs out only when nothing else can run.
 
@@ -35,6 +36,10 @@ pub struct Fifo {
     used: u32,
     /// How often each thread's quantum has ended at a lock while another thread could run.
     ended_at_locks: BTreeMap<ThreadId, u64>,
+    /// The last thread that has ended with such a count, and that count.
+    inherited: Option<(ThreadId, u64)>,
+    /// The previous thread and its quantum, if that has ended before it took a lock.
+    ended_before_lock: Option<(ThreadId, u32)>,
     /// The previous thread and its quantum, if that has ended at an atomic operation.
     ended_at_atomic: Option<(ThreadId, u32)>,
     /// By how much the next quantum varies.
@@ -50,6 +55,8 @@ impl Fifo {
             quantum,
             used: 0,
             ended_at_locks: BTreeMap::new(),
+            inherited: None,
+            ended_before_lock: None,
             ended_at_atomic: None,
             variation: 0,
             rng: Rng::new(0),
@@ -58,11 +65,21 @@ impl Fifo {
 
     /// Another decided that a thread gets the turn.
     pub(crate) fn switched(&mut self) {
-        (self.used, self.quantum, self.ended_at_atomic) = (0, self.usual, None);
+        (self.used, self.quantum) = (0, self.usual);
+        (self.ended_before_lock, self.ended_at_atomic) = (None, None);
+    }
+
+    fn polls(&self, thread: ThreadId) -> Option<u64> {
+        let inherited = self.inherited.filter(|(older, _)| *older < thread).map(|(_, count)| count);
+        self.ended_at_locks.get(&thread).copied().or(inherited)
+    }
+
+    fn count_poll(&mut self, thread: ThreadId) {
+        self.ended_at_locks.insert(thread, self.polls(thread).unwrap_or(0) + 1);
     }
 
     fn quantum_of(&self, thread: ThreadId, cause: Cause) -> u32 {
-        let Some(ended) = self.ended_at_locks.get(&thread) else {
+        let Some(ended) = self.polls(thread) else {
             return self.usual - self.variation.min(self.usual / SHORTEST);
         };
         let shortened = (u64::from(self.usual) * HALVING / (HALVING + ended)) as u32;
@@ -100,13 +117,27 @@ impl Policy for Fifo {
         }
         let other = q.oldest(|e| e.thread != q.running && !e.timeout);
         if other.is_some() && matches!(next, Some(Operation::Acquire(..) | Operation::Release(..))) {
-            *self.ended_at_locks.entry(q.running).or_default() += 1;
+            self.count_poll(q.running);
         }
         if let Some((thread, quantum)) = self.ended_at_atomic {
             self.variation = self.rng.bits() as u32 % SHORTEST;
             if q.cause == Cause::Blocked && self.used.saturating_add(SHORTEST) < quantum / BRIEF {
-                *self.ended_at_locks.entry(thread).or_default() += 1;
+                self.count_poll(thread);
             }
+        }
+        if let Some((thread, quantum)) = self.ended_before_lock
+            && matches!(q.cause, Cause::Blocked | Cause::Ended)
+            && self.used < quantum / BRIEF
+            && quantum > 2 * SHORTEST
+        {
+            self.ended_at_locks.entry(thread).and_modify(|count| *count = 2 * *count + HALVING);
+        }
+        let is_before_lock = other.is_some() && matches!(next, Some(Operation::Acquire(..)));
+        self.ended_before_lock = is_before_lock.then_some((q.running, self.quantum));
+        if q.cause == Cause::Ended
+            && let Some(count) = self.ended_at_locks.remove(&q.running)
+        {
+            self.inherited = Some((q.running, count));
         }
         let is_at_atomic = other.is_some() && matches!(next, Some(Operation::Atomic(_)));
         self.ended_at_atomic = is_at_atomic.then_some((q.running, self.quantum));
@@ -190,6 +221,38 @@ mod tests {
         assert_eq!([0, 1, 8, 16, 499].map(|turn| polling[turn]), [900, 800, 450, 300, SHORTEST_AFTER_YIELD]);
         assert_eq!(turns(900, Operation::Yield, 20), [900; 20]);
         assert_eq!(turns(12, lock, 20), [12; 20]);
+    }
+
+    #[test]
+    fn a_new_thread_begins_with_the_quantum_of_a_poller_that_has_ended() {
+        let next = Operation::Acquire(ObjectKind::Mutex, ObjectId { address: 8, generation: 0 });
+        let mut policy = Fifo::new(900);
+        let round = |poller| {
+            let enabled = [entry(0, 1, false), Enabled { next, ..entry(poller, 2, false) }];
+            assert_eq!(ask(&mut policy, 0, Cause::Blocked, &enabled[1..]), poller);
+            let quantum = policy.quantum;
+            while ask(&mut policy, poller, Cause::Point, &enabled) == poller {}
+            assert_eq!(ask(&mut policy, poller, Cause::Ended, &enabled[..1]), 0);
+            (quantum, policy.quantum)
+        };
+        let rounds: alloc::vec::Vec<(u32, u32)> = (1..10).map(round).collect();
+        assert_eq!([rounds[0], rounds[1], rounds[8]], [(900, 900), (800, 900), (450, 900)]);
+    }
+
+    #[test]
+    fn a_quantum_is_halved_when_the_next_thread_has_little_to_do() {
+        let next = Operation::Acquire(ObjectKind::Mutex, ObjectId { address: 8, generation: 0 });
+        let enabled = [Enabled { next, ..entry(0, 1, false) }, entry(1, 2, false)];
+        let third_quantum = |work: u32| {
+            let mut policy = Fifo::new(8000);
+            for _ in 0..2 {
+                while ask(&mut policy, 0, Cause::Point, &enabled) == 0 {}
+                policy.passed(work);
+                assert_eq!(ask(&mut policy, 1, Cause::Blocked, &enabled[..1]), 0);
+            }
+            policy.quantum
+        };
+        assert_eq!([third_quantum(5), third_quantum(4000)], [8000 * 8 / 38, 8000 * 8 / 10]);
     }
 
     #[test]

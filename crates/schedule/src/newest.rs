@@ -1,14 +1,21 @@
-//! `newest`: [`Fifo`], but that the newest thread runs whenever the running one waits or ends. So threads do their work in
-//! the reverse of the order in which they were created, where nothing else orders them: what `fifo` lets come last comes
-//! first. Deterministic.
+//! `newest` is the mirror image of [`Fifo`], and deterministic too. A thread that is created or woken runs before the next operation of
+//! the thread that has done that, and the newest thread runs whenever the running one waits or ends. Threads that are created in a row
+//! therefore work in reverse order.
 
 use crate::{Answer, Cause, Fifo, Policy, Question};
-use deadheat_model::Operation;
+use alloc::vec::Vec;
+use deadheat_model::{Operation, ThreadId};
 
-/// Runs a thread for as long as it can, then the newest.
+/// The questions of a run that look for woken threads. Each needs a list of all threads, and may cost a switch.
+const EAGER_QUESTIONS: u32 = 1 << 15;
+
+/// Prefers the threads that [`Fifo`] runs last.
 #[derive(Clone, Debug)]
 pub struct Newest {
     pub(crate) turns: Fifo,
+    /// The threads that could run at the last switch or operation, ascending.
+    runnable: Vec<ThreadId>,
+    questions: u32,
 }
 
 impl Newest {
@@ -17,23 +24,45 @@ impl Newest {
     pub fn new(quantum: u32) -> Newest {
         Newest {
             turns: Fifo::new(quantum),
+            runnable: Vec::new(),
+            questions: 0,
         }
+    }
+
+    /// Whether it must be asked before each operation.
+    pub(crate) fn is_eager(&self) -> bool {
+        self.questions < EAGER_QUESTIONS
+    }
+
+    fn preempts_before(&self, next: &Operation) -> bool {
+        self.is_eager() && !matches!(next, Operation::Continue | Operation::Create | Operation::Access(_))
     }
 }
 
 impl Policy for Newest {
     fn choose(&mut self, q: &Question<'_>) -> Answer {
         let usual = self.turns.choose(q);
+        let others = || q.enabled.iter().filter(|e| !e.timeout && e.thread != q.running).map(|e| e.thread);
+        let (own, mut woken) = (q.entry(q.running), None);
+        if self.is_eager() && (q.cause != Cause::Point || own.is_some_and(|e| self.preempts_before(&e.next))) {
+            woken = others().filter(|thread| self.runnable.binary_search(thread).is_err()).max();
+            self.runnable.clear();
+            self.runnable.extend(q.enabled.iter().filter(|e| !e.timeout).map(|e| e.thread));
+            self.questions += 1;
+        }
         // Who gives way, or used its turns up, makes room for whoever has waited for longest, or some would starve.
-        let leaves = matches!(q.cause, Cause::Blocked | Cause::Ended) || q.entry(q.running).is_none();
-        let others = q.enabled.iter().filter(|e| !e.timeout && e.thread != q.running);
-        let newest = others.map(|e| e.thread).max().filter(|_| leaves);
-        newest.map_or(usual, Answer::run)
+        let next = match q.cause {
+            Cause::Blocked | Cause::Ended => others().max(),
+            _ if own.is_none() => others().max(),
+            Cause::Point => woken,
+            Cause::Yield | Cause::Spin => None,
+        };
+        next.map_or(usual, Answer::run)
     }
 
     #[inline]
     fn stays(&mut self, step: u64, next: &Operation) -> bool {
-        self.turns.stays(step, next)
+        !self.preempts_before(next) && self.turns.stays(step, next)
     }
 }
 
@@ -70,5 +99,30 @@ mod tests {
         assert_eq!(ask(3, Cause::Point), 3);
         assert_eq!(ask(3, Cause::Yield), 2);
         assert_eq!(ask(0, Cause::Ended), 3);
+    }
+
+    #[test]
+    fn a_woken_thread_runs_before_the_next_operation_that_creates_no_thread() {
+        let mut policy = Newest::new(0);
+        let mut ask = |next, threads: &[u32]| {
+            let entry = |thread: &u32| Enabled {
+                place: 0,
+                thread: ThreadId(*thread),
+                next,
+                stamp: 0,
+                timeout: false,
+            };
+            let question = Question {
+                step: 0,
+                running: ThreadId(0),
+                cause: Cause::Point,
+                enabled: &Vec::from_iter(threads.iter().map(entry)),
+            };
+            policy.choose(&question).run.0
+        };
+        assert_eq!(ask(Operation::Create, &[0, 1]), 0);
+        assert_eq!(ask(Operation::External, &[0, 1, 2]), 2);
+        assert_eq!(ask(Operation::External, &[0, 1]), 0);
+        assert_eq!(ask(Operation::External, &[0, 1, 2]), 2);
     }
 }

@@ -1,6 +1,7 @@
 //! The layouts that two parts of deadheat share, versioned.
 //!
 //! - [`object`]: what the pass writes into object files, the runtime patches by and the tool reads;
+//! - [`measure`], [`format`]: how the runtime finds the bytes that a library call accesses;
 //! - [`plan`]: what the tool tells the runtime of one run;
 //! - [`extension`]: the settings that plans gained after the first release;
 //! - [`record`]: what the runtime tells the tool;
@@ -26,8 +27,10 @@ pub mod channel;
 pub mod details;
 pub mod extension;
 pub mod flow;
+pub mod format;
 pub mod invocation;
 pub mod lowering;
+pub mod measure;
 pub mod object;
 pub mod plan;
 pub mod python;

@@ -82,6 +82,8 @@ pub const DESCRIPTOR_SIZE: u64 = 8;
 pub const FLAG_DYNAMIC: u8 = 1;
 /// Flag: the range is the C string at the operand, its terminator included.
 pub const FLAG_CSTRING: u8 = 2;
+/// Flags: `size` is the number of a [`crate::measure::Measure`], whose operand is in the register of a second NOP.
+pub const FLAGS_MEASURED: u8 = FLAG_DYNAMIC | FLAG_CSTRING;
 /// Flag: a volatile access, or a plain one beside a compiler barrier.
 pub const FLAG_VOLATILE: u8 = 4;
 /// Flag: the store or load of a virtual-table pointer.

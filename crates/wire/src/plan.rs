@@ -348,7 +348,7 @@ pub enum Policy {
         /// The switches.
         switches: Vec<Deviation>,
     },
-    /// `Fifo`, but that the newest thread comes first whenever the running one waits or ends.
+    /// `Fifo`, but that a new or woken thread comes first.
     Newest,
     /// `Fifo`, but that each thread lets the others go first before the first lock that it takes.
     Abreast,

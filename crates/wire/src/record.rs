@@ -640,6 +640,8 @@ pub enum Notice {
     },
     /// The program has read random numbers, which the plan has fixed.
     ReadsRandomness,
+    /// A thread has learnt something from the kernel that a proof may count as an order, and this run has not.
+    MayLackKernelOrder,
 }
 
 impl Notice {

@@ -476,7 +476,7 @@ pub fn notice(notice: &Notice) -> Option<deadheat_report::Notice> {
         Notice::Text(text) => return Some(deadheat_report::Notice::Text(text)),
         Notice::ReadsRandomness => return Some(deadheat_report::Notice::FixedRandomness),
         // A finding or the last line names these.
-        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } => return None,
+        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } | Notice::MayLackKernelOrder => return None,
     };
     Some(limit.into())
 }

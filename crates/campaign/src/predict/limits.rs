@@ -98,6 +98,11 @@ impl Limits {
         self.notices.iter().any(hides)
     }
 
+    /// Whether a proof may find an order through the kernel that detection has not.
+    pub fn may_lack_kernel_order(&self) -> bool {
+        self.notices.contains(&Notice::MayLackKernelOrder)
+    }
+
     /// The calls and files after which a run could not prove unordered races or read stale values.
     pub fn unknown_order(&self) -> Vec<String> {
         let place = |notice: &Notice| match notice {

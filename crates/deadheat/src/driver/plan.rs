@@ -366,6 +366,10 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
         let mut include = OsString::from("-idirafter");
         include.push(&parts.include);
         plan.ours.extend(["-D__DEADHEAT__=1".into(), include]);
+        // These headers have `std::string` compiled with the program.
+        let mut strings = OsString::from("-isystem");
+        strings.push(parts.include.join("deadheat_cxx"));
+        plan.ours.push(strings);
     }
     if !probe && !line.frontend.is_gcc() && (compiles || plan.links.is_some()) {
         plan.ours

@@ -27,7 +27,7 @@ pub fn of(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
     let depth = if has_failed_early { String::new() } else { depth };
     let found = match (proven.len(), stats.baseline.is_some()) {
         _ if has_failed_early => "tested nothing".into(),
-        (0, _) if report.count_observed() > 0 => "observed races that it could not prove".into(),
+        (0, _) if report.count_observed() > 0 => "observed races without a proof".into(),
         (0, false) => "found no bug".into(),
         (0, true) => "found no new bug".into(),
         (bugs, false) => format!("proved {}", count(bugs as u64, "bug")),
@@ -43,10 +43,11 @@ pub fn of(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
             false => format!("Fix {id}, and run this command again."),
         }
     });
+    let observed = || (report.count_observed() > 0).then(|| "Fix them, and run this command again.".into());
     let rest = Vec::from_iter(
         [format!("{word}: deadheat {found}{depth}.")]
             .into_iter()
-            .chain(next.or(further)),
+            .chain(next.or_else(observed).or(further)),
     );
     Some((
         details(stats, options.verbose),

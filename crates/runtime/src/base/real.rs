@@ -101,7 +101,7 @@ pub fn find_version(name: &CStr, version: &CStr) -> usize {
 fn find_in_local_runtime(name: &CStr) -> Option<usize> {
     type Dlopen = unsafe extern "C" fn(*const core::ffi::c_char, libc::c_int) -> *mut c_void;
     let dlopen = Some(find(c"dlopen")).filter(|address| *address != 0)?;
-    [c"libstdc++.so.6", c"libc++.so.1", c"libgcc_s.so.1"].into_iter().find_map(|library| {
+    [c"libstdc++.so.6", c"libc++.so.1", c"libc++abi.so.1", c"libgcc_s.so.1"].into_iter().find_map(|library| {
         // SAFETY: the function has this type, and loads nothing. The handle is kept, since the address is.
         let handle = unsafe { core::mem::transmute::<usize, Dlopen>(dlopen)(library.as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) };
         (!handle.is_null()).then(|| look_up(handle, name)).filter(|address| *address != 0)

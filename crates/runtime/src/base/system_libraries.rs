@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 
 /// The start of a file's name, and of a symbol version that the file defines. A project may have a `libutil.so` of its
-/// own, but that has no such version. libc++ is missing: its `call_once` publishes with an atomic store of its own.
+/// own, but that has no such version. libc++ is missing, since its locked instructions must be rewritten.
 const KNOWN: [(&str, &str); 12] = [
     ("libc.so", "GLIBC_2."),
     ("libm.so", "GLIBC_2."),
@@ -147,6 +147,11 @@ pub fn is_language_runtime(image: &Image) -> bool {
     ["libc++.so", "libstd-"]
         .iter()
         .any(|name| file_name(image).starts_with(name))
+}
+
+/// Whether it is libc++. The runtime intercepts its functions that synchronise without a locked instruction.
+pub fn is_libcxx(image: &Image) -> bool {
+    file_name(image).starts_with("libc++.so")
 }
 
 fn has_known_version(image: &Image) -> bool {

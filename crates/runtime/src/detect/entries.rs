@@ -68,6 +68,30 @@ unsafe extern "C" fn dh_cstring_r(address: u64, desc: u64) {
     unsafe { dh_range_r(address, len, desc) }
 }
 
+/// A detecting body calls a library function that reads what the rule with this number measures.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_measured_r(pointer: u64, operand: u64, desc: u64, measure: u32) {
+    // SAFETY: as our caller.
+    unsafe { measured::<false>(pointer, operand, desc, measure, frame!()) }
+}
+
+/// The same for a function that writes.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_measured_w(pointer: u64, operand: u64, desc: u64, measure: u32) {
+    // SAFETY: as our caller.
+    unsafe { measured::<true>(pointer, operand, desc, measure, frame!()) }
+}
+
+unsafe fn measured<const WRITE: bool>(pointer: u64, operand: u64, desc: u64, measure: u32, frame: Frame) {
+    let found: &mut dyn FnMut(u64, u64) = match own_purpose() {
+        Use::Granules => &mut |address, len| range::granules::<WRITE>(address, len as i64, desc),
+        Use::Statements => &mut |address, len| statements::check(address, len, desc, frame),
+        Use::Nothing => return,
+    };
+    // SAFETY: the operands of the site's call.
+    unsafe { crate::site::measure::ranges(measure, pointer, operand, found) }
+}
+
 /// A detecting body is about to free a block: a write to all of it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_free(block: u64, desc: u64) {

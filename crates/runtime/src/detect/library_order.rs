@@ -15,7 +15,9 @@ use deadheat_wire::record::{Notice, Record, UnseenPlace};
 pub fn passes(thread: ThreadId, address: u64) {
     let is_new =
         |library: &mut Library| (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone());
-    let Some(new) = prebuilt::with_library(address, is_new) else {
+    let Some(new) =
+        prebuilt::with_library(address, |library| (!library.is_modelled).then(|| is_new(library))).flatten()
+    else {
         return;
     };
     if let Some(name) = new {

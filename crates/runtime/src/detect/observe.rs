@@ -5,6 +5,7 @@
 //! mere scheduling keeps nothing but the generations of objects.
 
 use crate::base::frames::Frame;
+use crate::base::held::Shared;
 use crate::base::{frames, objects};
 use crate::detect::check::{self, Use};
 use crate::detect::clocks::{OBSERVER, Observer, Purpose, cache_slot, clocks, lock_id, looks_for_unordered, refill};
@@ -17,6 +18,7 @@ use crate::sched::state::scheduler;
 use crate::site;
 use crate::site::registration;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_detect::{HappensBefore, Keep};
 use deadheat_model::{LockMode, ObjectKind, ThreadId};
 use deadheat_wire::plan::{Mode, Plan};
@@ -317,23 +319,30 @@ pub fn forget_edge(kind: ObjectKind, addr: u64) {
     }
 }
 
-/// Whether edges by their keys are of use in this run: there are clocks, and no pairs are looked for that nothing
-/// orders (see [`told`]).
+/// Whether edges by their keys are of use in this run.
 pub fn follows_edges() -> bool {
-    clocks().is_some() && !looks_for_unordered()
+    clocks().is_some()
 }
 
-/// `t` was told something by the kernel. Who had a part in it cannot be told (another descriptor's other end, another
-/// process, a client), so where pairs are looked for that nothing orders it may have been anybody; else it was whoever
-/// released this edge, if there is one.
+/// `t` was told something by the kernel, and who had a part in it is not known. Where pairs are looked for that nothing orders it may
+/// have been anybody; else it was whoever released this edge, if there is one.
 pub fn told(t: ThreadId, kind: ObjectKind, edge: Option<u64>) {
     weak::barrier();
     if looks_for_unordered() {
         if let Some(clocks) = &mut clocks() {
             clocks.acquire_all(t);
         }
-    } else if let Some(edge) = edge {
-        acquire_edge(t, kind, edge);
+        return;
+    }
+    edge.inspect(|edge| acquire_edge(t, kind, *edge));
+    may_lack_kernel_order();
+}
+
+/// A thread has learnt something from the kernel that only a proof would count as an order.
+pub fn may_lack_kernel_order() {
+    static HAS_REPORTED: Shared<Cell<bool>> = Shared::cell(false);
+    if OBSERVER.purpose.get() == Purpose::Statements && crate::thread::table::all().unjoined.get() > 0 && !HAS_REPORTED.replace(true) {
+        crate::base::report::write(&Record::Notice(Notice::MayLackKernelOrder));
     }
 }
 

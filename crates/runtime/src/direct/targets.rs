@@ -25,7 +25,7 @@ use core::cell::Cell;
 use core::mem::MaybeUninit;
 use deadheat_model::{Operation, SiteKind, ThreadId};
 use deadheat_schedule::Spin;
-use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT, SITE_SIZE};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT, FLAGS_MEASURED, SITE_SIZE};
 use deadheat_wire::plan::{Mode, Stop};
 
 /// Slots of the cache of descriptors.
@@ -94,9 +94,23 @@ pub fn forget_hits() {
 /// The running thread comes to a site that is switched on.
 #[inline(always)]
 pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
-    if !is_repeated_load(site, statement_of(site), address, frame.stack) {
+    if site.flags & FLAGS_MEASURED == FLAGS_MEASURED {
+        visit_measured(site, address, len, frame);
+    } else if !is_repeated_load(site, statement_of(site), address, frame.stack) {
         visit(site, address, len, frame);
     }
+}
+
+/// Visits each range that a library call accesses. They are measured first, since other threads may run at each of them.
+#[inline(never)]
+fn visit_measured(site: &Site, pointer: u64, operand: u64, frame: Frame) {
+    if table::me_unsettled().is_none() {
+        return;
+    }
+    let mut ranges = alloc::vec::Vec::new();
+    // SAFETY: the operands of the site's call.
+    unsafe { site::measure::ranges(site.size, pointer, operand, &mut |address, len| ranges.push((address, len))) };
+    ranges.into_iter().for_each(|(address, len)| visit(site, address, len, frame));
 }
 
 fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
@@ -173,11 +187,11 @@ fn stop() {
 }
 
 /// Bytes that a site's statement touches, where it may touch fewer than it claims those that it surely does: nothing is
-/// proven by a byte that was not touched. A function that may stop early reads the first byte; of masked lanes none is
-/// sure.
+/// proven by a byte that was not touched. Of a widened load the first byte is sure, and of masked lanes none.
 fn extent(site: &Site, address: u64, len: u64) -> u64 {
     match site.kind {
         SiteKind::Free if site.flags & FLAG_DYNAMIC == 0 => crate::memory::heap::usable(address),
+        _ if site.flags & FLAGS_MEASURED == FLAGS_MEASURED => len,
         _ if site.flags & FLAG_SENT != 0 => crate::os::descriptors::takes((len >> 32) as i32, len as u32).into(),
         _ if site.flags & FLAG_INEXACT != 0 => match site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) {
             0 => 0,

@@ -2,7 +2,8 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::detect::kernel_edges::closed;
+use crate::detect::kernel_edges::{self, closed};
+use crate::detect::{clocks, kernel_order};
 use crate::os::inside;
 use core::ffi::c_void;
 use deadheat_wire::object::DESCRIPTORS;
@@ -10,6 +11,7 @@ use libc::{c_int, c_uint};
 
 unsafe extern "C" {
     fn fileno(file: *mut c_void) -> c_int;
+    fn __fwritable(file: *mut c_void) -> c_int;
     fn dirfd(directory: *mut c_void) -> c_int;
 }
 
@@ -18,9 +20,20 @@ fn closed_all(first: c_uint, last: c_uint) {
     (first..=last.min(DESCRIPTORS as c_uint - 1)).for_each(|fd| closed(fd as c_int));
 }
 
+/// A descriptor has become a copy. The writes to a standard descriptor are not seen.
+fn replaced(to: c_int) {
+    if to <= libc::STDERR_FILENO {
+        kernel_order::lose_sight();
+    }
+}
+
 interpose! {
-    fn fclose(_t; file: *mut c_void) -> c_int {
+    fn fclose(t; file: *mut c_void) -> c_int {
         let fd = fileno(file);
+        if clocks::looks_for_unordered() && __fwritable(file) != 0 {
+            kernel_edges::contents(t, fd, true, || 0);
+            kernel_order::stream_closed(crate::os::descriptors::status(fd).st_ino);
+        }
         let result = real!(fclose: fn(*mut c_void) -> c_int)(file);
         closed(fd);
         result
@@ -33,6 +46,7 @@ interpose! {
     }
     fn dup2(_t; from: c_int, to: c_int) -> c_int {
         let result = real!(dup2: fn(c_int, c_int) -> c_int)(from, to);
+        replaced(to);
         if from != to {
             inside::closed(to);
             inside::copied(from, result);
@@ -41,6 +55,7 @@ interpose! {
     }
     fn dup3(_t; from: c_int, to: c_int, flags: c_int) -> c_int {
         let result = real!(dup3: fn(c_int, c_int, c_int) -> c_int)(from, to, flags);
+        replaced(to);
         inside::closed(to);
         inside::copied(from, result);
         result

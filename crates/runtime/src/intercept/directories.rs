@@ -1,7 +1,9 @@
-//! Calls that list directories or resolve paths inside the C library. They only record the path.
+//! Calls that list directories or resolve paths inside the C library. They record the path, and count as its look-up.
 
 use super::interpose;
 use crate::base::real::real;
+use crate::detect::clocks;
+use crate::detect::path_edges::{self, Look};
 use crate::os::usage;
 use core::ffi::c_void;
 use deadheat_wire::usage::FileUse;
@@ -12,8 +14,12 @@ type Pointer = *mut c_void;
 
 macro_rules! using {
     ($(fn $name:ident($path:ident $(, $p:ident: $ty:ty)*) -> $r:ty => $use:ident;)*) => { interpose! { $(
-        fn $name(_t; $path: Path $(, $p: $ty)*) -> $r {
+        fn $name(t; $path: Path $(, $p: $ty)*) -> $r {
             usage::file(FileUse::$use, AT_FDCWD, $path);
+            if clocks::looks_for_unordered() {
+                let look = if FileUse::$use == FileUse::Contents { Look::Status } else { Look::Existence };
+                path_edges::Path::new(AT_FDCWD, $path).look_up(t, look);
+            }
             real!($name: fn(Path $(, $ty)*) -> $r)($path $(, $p)*)
         } recorded { usage::file(FileUse::$use, AT_FDCWD, $path) }
     )* } };

@@ -6,14 +6,13 @@
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{OTHERS, file, tells_by, told_by};
-use crate::detect::observe;
 use crate::direct::step_details::interrupted;
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
-use deadheat_model::{ObjectKind, Operation};
+use deadheat_model::Operation;
 use libc::{c_int, c_long};
 
 /// Tries until the result is none of the errors that mean "would block".
@@ -101,7 +100,7 @@ unsafe fn control(t: &Thread, fd: c_int, command: c_int, argument: usize) -> c_i
             if matches!(command, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) {
                 crate::os::inside::copied(fd, result);
             }
-            observe::told(t.id, ObjectKind::Descriptor, None);
+            crate::detect::kernel_edges::used(t, fd);
             return result;
         }
     };

@@ -7,6 +7,7 @@ use crate::base::held::Held;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::kernel_edges::{self, tells};
 use crate::detect::observe;
+use crate::detect::path_edges::Path;
 use crate::direct::step_details::interrupted;
 use crate::os::descriptors;
 use crate::os::file_changes::{self, Change};
@@ -79,6 +80,7 @@ unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_in
     unsafe {
         let call = |flags: c_int| sys!(libc::SYS_openat, directory, path, flags, mode);
         if flags & libc::O_NONBLOCK != 0 || flags & libc::O_ACCMODE == libc::O_RDWR || !is_fifo(directory, path) {
+            let watched = Path::new(directory, path).before_change();
             let fd = c_result(call(flags)) as c_int;
             if writes && fd >= 0 {
                 file_changes::changed(Change::Contents, directory, path);
@@ -86,7 +88,7 @@ unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_in
             let random = super::random::is_device(c_string(path));
             // That any other file is there, or is not, may be another thread's doing.
             if !random && !matches!(c_string(path), b"/dev/null" | b"/dev/zero") {
-                observe::told(t.id, ObjectKind::Descriptor, None);
+                watched.after_change(t);
             }
             note(fd, random);
             return fd;

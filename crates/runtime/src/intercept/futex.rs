@@ -434,7 +434,9 @@ pub unsafe fn system_call(frame: Frame, number: usize, [a, b, c, d, e, f]: [usiz
     }
     // SAFETY: the caller's system call.
     let result = c_result(unsafe { syscall6(number, a, b, c, d, e, f) });
-    if let Some(t) = me() {
+    let is_private = [libc::SYS_gettid, libc::SYS_getpid, libc::SYS_getppid, libc::SYS_getcpu].contains(&(number as i64));
+    if let Some(t) = me().filter(|_| !is_private) {
+        crate::detect::kernel_order::lose_sight();
         observe::told(t.id, ObjectKind::Descriptor, None);
     }
     result

@@ -67,6 +67,24 @@ fn stub_of(function: u64, name: &CStr) -> Option<u64> {
     Some(&raw const deadheat_import_stubs as u64 + STUB_SIZE * number as u64)
 }
 
+fn is_cxx_library(file: &[u8]) -> bool {
+    file.starts_with(b"libstdc++.so") || file.starts_with(b"libc++.so")
+}
+
+/// The function of the C++ library that a reference leads to, if the accesses of that function are not checked.
+fn unchecked_cxx_function(import: &Reference, files: &[LoadedFile]) -> Option<u64> {
+    import
+        .name
+        .to_str()
+        .ok()
+        .filter(|symbol| library_calls::is_unchecked_cxx(symbol))?;
+    let function = real::look_up(libc::RTLD_DEFAULT, import.name) as u64;
+    let is_in_library = files
+        .iter()
+        .any(|file| is_cxx_library(file.name) && file.contains(function));
+    (is_in_library && import.is_in_table && !is_stub(import.value())).then_some(function)
+}
+
 fn is_library(file: &[u8]) -> bool {
     LIBRARIES.iter().any(|library| file.starts_with(library))
 }
@@ -84,6 +102,12 @@ pub fn bind() {
         }
         let imports = file.references().filter(Reference::is_imported_function);
         for import in imports {
+            if !is_cxx_library(file.name)
+                && let Some(function) = unchecked_cxx_function(&import, &files)
+                && !stub_of(function, import.name).is_some_and(|stub| file.write(import.slot, stub))
+            {
+                library_calls::misses(import.name.to_str().unwrap_or_default());
+            }
             let Some((_, version)) = file.needed_version(&import).filter(|(library, _)| is_library(library)) else {
                 continue;
             };

@@ -6,7 +6,8 @@
 use super::interpose;
 use crate::base::bytes::c_string;
 use crate::base::real::real;
-use crate::detect::observe;
+use crate::detect::path_edges::{self, Look};
+use crate::detect::{kernel_edges, kernel_order, observe};
 use crate::os::file_changes::{self, Change};
 use crate::os::{residue, usage};
 use alloc::format;
@@ -22,28 +23,69 @@ type Buffer = *mut c_void;
 type File = *mut c_void;
 
 /// What follows `=>` says how the call uses a path.
-macro_rules! told {
-    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty $(=> $use:ident($at:expr, $path:expr))?;)*) => { interpose! { $(
+macro_rules! looking {
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty => $use:ident($at:expr, $path:expr), $look:ident;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
-            $(super::library_calls::before_path(); usage::file(FileUse::$use, $at, $path);)?
-            let result = real!($name: fn($($ty),*) -> $r)($($p),*);
-            observe::told(t.id, ObjectKind::Descriptor, None);
-            result
-        } $(recorded { usage::file(FileUse::$use, $at, $path) })?
+            super::library_calls::before_path();
+            usage::file(FileUse::$use, $at, $path);
+            path_edges::Path::new($at, $path).look_up(t, Look::$look);
+            real!($name: fn($($ty),*) -> $r)($($p),*)
+        } recorded { usage::file(FileUse::$use, $at, $path) }
     )* } };
 }
 
+looking! {
+    fn access(path: Path, mode: c_int) -> c_int => Existence(AT_FDCWD, path), Permission;
+    fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int => Existence(directory, path), Permission;
+    fn readlink(path: Path, buffer: *mut c_char, len: size_t) -> ssize_t => Existence(AT_FDCWD, path), Existence;
+    fn readlinkat(directory: c_int, path: Path, buffer: *mut c_char, len: size_t) -> ssize_t
+        => Existence(directory, path), Existence;
+    fn statx(directory: c_int, path: Path, flags: c_int, mask: c_uint, status: Buffer) -> c_int
+        => Status(directory, path), Status;
+}
+
+/// `$learn` is given the thread and the call's first argument.
+macro_rules! told {
+    ($learn:expr; $(fn $name:ident($first:ident: $first_type:ty $(, $p:ident: $ty:ty)*) -> $r:ty;)*) => { interpose! { $(
+        fn $name(t; $first: $first_type $(, $p: $ty)*) -> $r {
+            let result = real!($name: fn($first_type $(, $ty)*) -> $r)($first $(, $p)*);
+            $learn(t, $first);
+            result
+        }
+    )* } };
+}
+
+/// The thread has made a call that may have told it, or told others, of anything.
+fn learn_anything<T>(t: &crate::thread::Thread, _: T) {
+    kernel_order::lose_sight();
+    observe::told(t.id, ObjectKind::Descriptor, None);
+}
+
+/// The thread has changed the length of a file.
+fn truncate_file(t: &crate::thread::Thread, fd: c_int) {
+    kernel_edges::contents(t, fd, true, || 0);
+    kernel_edges::used(t, fd);
+}
+
 told! {
-    fn access(path: Path, mode: c_int) -> c_int => Existence(AT_FDCWD, path);
-    fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int => Existence(directory, path);
-    fn ftruncate(fd: c_int, len: off_t) -> c_int;
-    fn ftruncate64(fd: c_int, len: off_t) -> c_int;
+    kernel_edges::used;
     fn getpeername(fd: c_int, address: Buffer, len: Buffer) -> c_int;
     fn getsockname(fd: c_int, address: Buffer, len: Buffer) -> c_int;
     fn getsockopt(fd: c_int, level: c_int, name: c_int, value: Buffer, len: Buffer) -> c_int;
     fn ioctl(fd: c_int, request: c_ulong, argument: Buffer) -> c_int;
     fn lseek(fd: c_int, offset: off_t, whence: c_int) -> off_t;
     fn lseek64(fd: c_int, offset: off_t, whence: c_int) -> off_t;
+    fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, len: c_uint) -> c_int;
+}
+
+told! {
+    truncate_file;
+    fn ftruncate(fd: c_int, len: off_t) -> c_int;
+    fn ftruncate64(fd: c_int, len: off_t) -> c_int;
+}
+
+told! {
+    learn_anything;
     fn mq_getattr(queue: c_int, attributes: Buffer) -> c_int;
     fn mq_setattr(queue: c_int, new: Buffer, old: Buffer) -> c_int;
     fn msgctl(queue: c_int, command: c_int, buffer: Buffer) -> c_int;
@@ -51,14 +93,8 @@ told! {
     fn preadv64v2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
     fn pwritev2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
     fn pwritev64v2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
-    fn readlink(path: Path, buffer: *mut c_char, len: size_t) -> ssize_t => Existence(AT_FDCWD, path);
-    fn readlinkat(directory: c_int, path: Path, buffer: *mut c_char, len: size_t) -> ssize_t
-        => Existence(directory, path);
     fn semctl(set: c_int, number: c_int, command: c_int, argument: Buffer) -> c_int;
-    fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, len: c_uint) -> c_int;
     fn shmctl(segment: c_int, command: c_int, buffer: Buffer) -> c_int;
-    fn statx(directory: c_int, path: Path, flags: c_int, mask: c_uint, status: Buffer) -> c_int
-        => Status(directory, path);
     fn umask(mask: c_uint) -> c_uint;
 }
 
@@ -71,6 +107,7 @@ macro_rules! changing {
             file_changes::attempt();
             $($uses;)?
             $(before(Change::$change, $at, $path);)*
+            let watched: &mut [Option<path_edges::Watched>] = &mut [$(Some(path_edges::Path::new($at, $path).before_change())),*];
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             $(match Change::$change {
                 Change::Temporary => usage::temporary($path),
@@ -80,7 +117,11 @@ macro_rules! changing {
             $(if result as isize != -1 {
                 file_changes::changed(Change::$change, $at, $path);
             })*
-            observe::told(t.id, ObjectKind::Descriptor, None);
+            // A named object of the machine has no path, and a stream that is opened again may be a standard one.
+            if watched.is_empty() || stringify!($name).starts_with("freopen") {
+                learn_anything(t, ());
+            }
+            watched.iter_mut().filter_map(Option::take).for_each(|path| path.after_change(t));
             result
         } recorded {
             $($uses;)?
@@ -162,7 +203,7 @@ macro_rules! sharing {
                 file_changes::shared(object);
             }
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
-            observe::told(t.id, ObjectKind::Descriptor, None);
+            learn_anything(t, ());
             result
         }
     )* } };
@@ -205,6 +246,9 @@ interpose! {
             }
         }
         crate::os::invocation::note_bound(fd);
+        if result == 0 && i32::from(field(0)) == libc::AF_UNIX {
+            path_edges::name_unknown(t);
+        }
         observe::told(t.id, ObjectKind::Descriptor, None);
         result
     } recorded {
@@ -226,14 +270,14 @@ interpose! {
         if result >= 0 && is_openmp {
             real!(shm_unlink: fn(Path) -> c_int)(name);
         }
-        observe::told(t.id, ObjectKind::Descriptor, None);
+        learn_anything(t, ());
         result
     }
 }
 
 /// # Safety
 /// `mode` is null or a C string.
-unsafe fn writes(mode: Path) -> bool {
+pub(super) unsafe fn writes(mode: Path) -> bool {
     // SAFETY: the caller's promise.
     !mode.is_null() && unsafe { c_string(mode) }.iter().any(|letter| b"wa+".contains(letter))
 }
@@ -273,11 +317,15 @@ macro_rules! opens {
             if !path.is_null() && super::random::is_device(c_string(path)) && !writes(mode) {
                 return super::stdio::open_random(path);
             }
+            let watched = path_edges::Path::new(AT_FDCWD, path).before_change();
             let result = real!($name: fn(Path, Path) -> File)(path, mode);
             if !result.is_null() {
+                if writes(mode) {
+                    kernel_order::stream_opened(libc::fileno(result.cast()));
+                }
                 file_changes::changed(Change::Contents, AT_FDCWD, if_written(path, mode));
             }
-            observe::told(t.id, ObjectKind::Descriptor, None);
+            watched.after_change(t);
             result
         } recorded {
             match !mode.is_null() && c_string(mode).iter().any(|letter| b"r+".contains(letter)) {

@@ -43,6 +43,8 @@ struct Effects {
     /// Sorted.
     names: Vec<(&'static str, Effect)>,
     prefixes: Vec<(&'static str, Effect)>,
+    /// Parts of the mangled names of the C++ library's functions that are checked, or that use nothing of the program's.
+    cxx: Vec<&'static str>,
     /// A function whose calls are not seen.
     missed: Option<CallName>,
 }
@@ -55,7 +57,12 @@ static PARTS: [u32; 3] = [0; 3];
 impl Effects {
     fn parse() -> Effects {
         let (mut names, mut prefixes, mut effect) = (Vec::new(), Vec::new(), Effect::Independent);
-        for line in LIST.lines().filter(|line| !line.starts_with('#')) {
+        let (list, cxx) = LIST.split_once("[C++]").unwrap_or((LIST, ""));
+        let cxx = cxx
+            .lines()
+            .filter(|line| !line.starts_with('#'))
+            .flat_map(str::split_ascii_whitespace);
+        for line in list.lines().filter(|line| !line.starts_with('#')) {
             match line {
                 "[independent]" => effect = Effect::Independent,
                 "[reads files]" => effect = Effect::Reads(Part::Files),
@@ -78,6 +85,7 @@ impl Effects {
         Effects {
             names,
             prefixes,
+            cxx: cxx.collect(),
             missed: None,
         }
     }
@@ -91,7 +99,11 @@ impl Effects {
         for suffix in ["_chk", "_2", "_unlocked", "64", "_l"] {
             name = name.strip_suffix(suffix).unwrap_or(name);
         }
-        exact(name).or_else(|| Some(self.prefixes.iter().find(|entry| name.starts_with(entry.0))?.1))
+        let is_checked = || symbol.starts_with("_Z") && self.cxx.iter().any(|part| symbol.contains(part));
+        let by_prefix = || Some(self.prefixes.iter().find(|entry| name.starts_with(entry.0))?.1);
+        exact(name)
+            .or_else(by_prefix)
+            .or_else(|| is_checked().then_some(Effect::Independent))
     }
 }
 
@@ -110,6 +122,11 @@ pub fn is_on() -> bool {
 /// The effect of the function with this symbol, if it is listed.
 pub fn effect(symbol: &str) -> Option<Effect> {
     EFFECTS.borrow().as_ref()?.of(symbol)
+}
+
+/// Whether this is the symbol of a C++ function that no list has.
+pub fn is_unchecked_cxx(symbol: &str) -> bool {
+    symbol.starts_with("_Z") && effect(symbol).is_none()
 }
 
 /// The calls of the function with this symbol cannot be seen.

@@ -99,7 +99,10 @@ extern "C" fn dispatch(saved: &mut Saved) {
         HookKind::Entry => call(t, frame, saved.registers[RDI]),
         HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
             t.frame.set(frame);
+            // Neither the exhaustive search nor the stale reads know this operation, and libc++ has no trap that would tell them.
+            crate::systematic::give_up(deadheat_model::execution::Obstacle::UnseenCode);
             update(t, &hook, address, saved.registers[RAX]);
+            crate::detect::weak::barrier();
             library_locks::changed(t, address);
             library_order::passes(t.id, hook.pc);
         }

@@ -74,7 +74,7 @@ fn rescan(opened: u64) {
     usage::relative_libraries();
     registration::attach_all();
     unwind::modules_changed();
-    let opaque = crate::base::system_libraries::opaque(&images);
+    let opaque = crate::prebuilt::opaque(&images);
     let not_rewritten = crate::prebuilt::not_rewritten(&images, &opaque);
     if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
@@ -94,7 +94,7 @@ fn rescan(opened: u64) {
 pub fn creates_thread(t: &Thread) {
     if OWNER.load(Relaxed) == t.id.0 {
         let images = images::loaded();
-        unseen::add_libraries(&images, &crate::base::system_libraries::opaque(&images));
+        unseen::add_libraries(&images, &crate::prebuilt::opaque(&images));
     }
 }
 

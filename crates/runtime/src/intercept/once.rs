@@ -58,7 +58,7 @@ pub unsafe fn once(t: &Thread, a: u64, routine: extern "C" fn()) -> c_int {
                 _ => {
                     // An initialiser that an exception or a cancellation left before tells nobody when.
                     if BEGUN.borrow().contains(&a) {
-                        observe::told(t.id, ObjectKind::Once, Some(a));
+                        observe::acquire_all(t.id);
                     } else {
                         BEGUN.borrow_mut().push(a);
                     }

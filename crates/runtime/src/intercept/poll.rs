@@ -188,8 +188,9 @@ unsafe fn epoll_until(t: &Thread, epoll: c_int, events: *mut epoll_event, room: 
         let data = unsafe { (*events.add(at as usize)).u64 };
         told_by(t, epoll_data(data));
         // An event loop need not read from the descriptor that has woken it.
-        if let Some(fd) = endpoints::watched(epoll, data) {
-            told(t, fd);
+        match endpoints::watched(epoll, data) {
+            Some(fd) => told(t, fd),
+            None => observe::told(t.id, ObjectKind::Descriptor, None),
         }
     }
     count
@@ -237,13 +238,14 @@ interpose! {
     }
     fn epoll_ctl(t; epoll: c_int, what: c_int, fd: c_int, event: *mut epoll_event) -> c_int {
         let result = c_result(sys!(libc::SYS_epoll_ctl, epoll, what, fd, event)) as c_int;
-        observe::told(t.id, ObjectKind::Descriptor, None);
+        // Only an error tells of another thread's call.
+        crate::detect::kernel_order::learn(t, (result == 0 && crate::detect::kernel_order::is_followed()).then_some([]));
         if result == 0 && what != libc::EPOLL_CTL_DEL {
             // SAFETY: the kernel has just read it.
             let data = unsafe { (*event).u64 };
             tells_by(t, epoll_data(data));
             if observe::follows_edges() {
-                endpoints::watches(epoll, data, fd);
+                endpoints::watches(epoll, data, fd, crate::detect::clocks::looks_for_unordered());
             }
         }
         result

@@ -9,15 +9,14 @@ use crate::base::sys::{c_result, fail, sys};
 use crate::direct::step_details::interrupted;
 use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
-use crate::detect::kernel_edges::{contents, tells, told};
-use crate::detect::observe;
+use crate::detect::kernel_edges::{self, contents, tells, told};
 use crate::os::descriptors::{file_type, nonblocking, socket_option};
 use crate::sched::readiness::{Gate, until_ready};
 use crate::sched::state::progress;
 use crate::sched::token::point;
 use crate::thread::Thread;
 use core::ffi::c_void;
-use deadheat_model::{ObjectKind, Operation};
+use deadheat_model::Operation;
 use libc::{c_int, c_uint, iovec};
 
 /// What a pipe takes at once.
@@ -61,7 +60,7 @@ pub fn reads(t: &Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
         crate::os::peer::busy();
         progress();
     }
-    told(t, fd);
+    kernel_edges::received(t, fd, result);
     c_result(result)
 }
 
@@ -94,6 +93,7 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
         if result < 0 {
             // That nobody reads any more, say.
             told(t, fd);
+            kernel_edges::sent(t, fd, result);
             if result == -libc::EPIPE as isize {
                 crate::os::signals::broken_pipe(t);
             }
@@ -101,7 +101,7 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
         }
         done += result as usize;
         // That there is room may be a reader's doing.
-        observe::told(t.id, ObjectKind::Descriptor, None);
+        kernel_edges::sent(t, fd, result);
         if !pieces || done >= len || nonblocking(fd) {
             point(Operation::Continue);
             return done as isize;
@@ -111,6 +111,7 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
 
 /// Makes a call that moves data from one descriptor to another, when there are some; it waits for room in the kernel.
 fn moves(t: &Thread, from: c_int, to: c_int, call: impl FnOnce() -> isize) -> isize {
+    crate::detect::kernel_order::lose_sight();
     tells(t, to);
     if may_block(to) {
         point(Operation::External);

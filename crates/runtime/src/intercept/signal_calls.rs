@@ -194,11 +194,13 @@ interpose! {
         }
     }
     fn alarm(t; seconds: c_uint) -> c_uint {
+        kernel_edges::sets_timer();
         observe::told(t.id, ObjectKind::Descriptor, None);
         let (left, _) = clock::set_timer(u64::from(seconds) * 1_000_000_000, 0);
         left.div_ceil(1_000_000_000) as c_uint
     }
     fn ualarm(_t; first: c_uint, interval: c_uint) -> c_uint {
+        kernel_edges::sets_timer();
         let (left, _) = clock::set_timer(u64::from(first) * 1_000, u64::from(interval) * 1_000);
         (left / 1_000) as c_uint
     }
@@ -211,6 +213,7 @@ interpose! {
         0
     }
     fn setitimer(_t; which: c_int, new: *const itimerval, old: *mut itimerval) -> c_int {
+        kernel_edges::sets_timer();
         if new.is_null() {
             return fail(libc::EFAULT);
         }

@@ -75,7 +75,7 @@ interpose! {
     fn signalfd(_t; fd: c_int, set: *const u64, flags: c_int) -> c_int {
         let result = crate::base::sys::c_result(sys!(libc::SYS_signalfd4, fd, set, 8usize, flags)) as c_int;
         if result >= 0 {
-            inside::made(result, Kind::Own);
+            inside::made(result, Kind::Signals);
             signals::watch(*set);
         }
         result

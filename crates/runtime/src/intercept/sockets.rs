@@ -5,8 +5,7 @@ use super::read_write::{before_transfer, reads, stream, writes};
 use crate::base::sys::{c_result, fail, sys};
 use crate::direct::step_details::interrupted;
 use crate::concolic::connections::{self, accepted, received, received_at};
-use crate::detect::kernel_edges::{sends_to, shuts_down, tells, told};
-use crate::detect::observe;
+use crate::detect::kernel_edges::{self, sends_to, shuts_down, tells, told};
 use crate::os::descriptors::nonblocking;
 use crate::os::{endpoints, inside};
 use crate::sched::readiness::{Gate, until_ready};
@@ -14,7 +13,7 @@ use crate::sched::token::{point, wait};
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
-use deadheat_model::{ObjectKind, Operation};
+use deadheat_model::Operation;
 use libc::c_int;
 
 /// Calls that never block go straight to the kernel.
@@ -25,7 +24,7 @@ fn receive(t: &Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize) ->
         crate::os::descriptors::settle();
         crate::os::peer::stirred();
         let result = call();
-        told(t, fd);
+        kernel_edges::received(t, fd, result);
         return c_result(result);
     }
     reads(t, fd, call)
@@ -79,7 +78,7 @@ unsafe fn send_to(
         tells(t, fd);
         crate::os::peer::stirred();
         let result = call(0, len);
-        observe::told(t.id, ObjectKind::Descriptor, None);
+        kernel_edges::sent(t, fd, result);
         return c_result(result);
     }
     writes(t, fd, len, len > 4096 && stream(fd), call)
@@ -191,7 +190,7 @@ interpose! {
             tells(t, fd);
             crate::os::peer::stirred();
             let result = call();
-            observe::told(t.id, ObjectKind::Descriptor, None);
+            kernel_edges::sent(t, fd, result);
             return c_result(result);
         }
         // Ready for a part is ready enough: the kernel then takes what it can.

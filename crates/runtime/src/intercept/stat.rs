@@ -5,11 +5,10 @@
 use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::base::sys::{c_result, sys};
-use crate::detect::observe;
+use crate::detect::path_edges::{Look, Path};
 use crate::os::usage;
 use crate::sched::running;
 use core::ffi::c_void;
-use deadheat_model::ObjectKind;
 use deadheat_wire::usage::FileUse;
 use libc::{AT_FDCWD, c_char, c_int};
 
@@ -21,11 +20,11 @@ fn is_exported() -> bool {
 }
 
 macro_rules! system_calls {
-    ($($number:ident: $first:ident $second:ident $parameters:tt $file:tt;)*) => { $(
-        system_calls!(@one $number $first $parameters $file);
-        system_calls!(@one $number $second $parameters $file);
+    ($($number:ident: $first:ident $second:ident $parameters:tt $file:tt $($fd:ident)?;)*) => { $(
+        system_calls!(@one $number $first $parameters $file $($fd)?);
+        system_calls!(@one $number $second $parameters $file $($fd)?);
     )* };
-    (@one $number:ident $name:ident ($($p:ident: $ty:ty),*) [$($at:expr, $path:expr)?]) => {
+    (@one $number:ident $name:ident ($($p:ident: $ty:ty),*) [$($at:expr, $path:expr)?] $($fd:ident)?) => {
         /// As the C library's function of this name.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
@@ -33,7 +32,9 @@ macro_rules! system_calls {
                 t.frame.set(crate::base::frames::frame!());
                 super::library_calls::enter(t, "stat");
                 $(super::library_calls::before_path(); usage::file(FileUse::Status, $at, $path);)?
-                observe::told(t.id, ObjectKind::Descriptor, None);
+                // SAFETY: the caller's path.
+                $(unsafe { Path::new($at, $path) }.look_up(t, Look::Status);)?
+                $(crate::detect::kernel_edges::used(t, $fd);)?
             } else if crate::os::invocation::is_recorded() {
                 $(usage::file(FileUse::Status, $at, $path);)?
             }
@@ -51,7 +52,7 @@ macro_rules! system_calls {
 system_calls! {
     SYS_stat: stat stat64 (path: *const c_char, status: *mut c_void) [AT_FDCWD, path];
     SYS_lstat: lstat lstat64 (path: *const c_char, status: *mut c_void) [AT_FDCWD, path];
-    SYS_fstat: fstat fstat64 (fd: c_int, status: *mut c_void) [];
+    SYS_fstat: fstat fstat64 (fd: c_int, status: *mut c_void) [] fd;
     SYS_newfstatat: fstatat fstatat64 (directory: c_int, path: *const c_char, status: *mut c_void, flags: c_int)
         [directory, path];
 }

@@ -147,7 +147,10 @@ unsafe fn before_read(t: &Thread, file: File) {
         return;
     }
     if !matches!(file_type(fd), libc::S_IFIFO | libc::S_IFSOCK | libc::S_IFCHR) {
-        observe::told(t.id, ObjectKind::Descriptor, None);
+        match crate::detect::kernel_order::is_followed() {
+            true => _ = crate::detect::kernel_edges::contents(t, fd, false, || 0),
+            false => observe::told(t.id, ObjectKind::Descriptor, None),
+        }
         return;
     }
     point(Operation::External);
@@ -239,6 +242,12 @@ interpose! {
     fn fopencookie(_t; cookie: *mut c_void, mode: *const c_char, functions: Functions) -> File {
         crate::direct::unordered::stop("fopencookie");
         crate::base::real::real!(fopencookie: fn(*mut c_void, *const c_char, Functions) -> File)(cookie, mode, functions)
+    }
+    fn fdopen(_t; fd: c_int, mode: *const c_char) -> File {
+        if super::kernel_state::writes(mode) {
+            crate::detect::kernel_order::stream_opened(fd);
+        }
+        crate::base::real::real!(fdopen: fn(c_int, *const c_char) -> File)(fd, mode)
     }
     fn ftrylockfile(t; file: File) -> c_int {
         point(Operation::Continue);

@@ -187,6 +187,7 @@ interpose! {
         0
     }
     fn timer_create(_t; id: c_int, event: *mut sigevent, timer: *mut usize) -> c_int {
+        crate::detect::kernel_edges::sets_timer();
         let number = timers::free_number();
         if event.as_ref().is_some_and(|e| e.sigev_notify == libc::SIGEV_THREAD) && clock::base(id).is_some() {
             match notifying(event, number) {

@@ -30,7 +30,7 @@ static NEXT_NUMBER: AtomicU32 = AtomicU32::new(2);
 /// The Unix sockets that this process has connected and not accepted, by the listener. Numbers rise, so they are in the kernel's order.
 static UNACCEPTED: Held<BTreeSet<(Endpoint, u32)>> = Held::new(BTreeSet::new());
 /// Descriptors, by the number of the epoll instance that reports them and the data of their events.
-static WATCHED: Held<BTreeMap<(u32, u64), c_int>> = Held::new(BTreeMap::new());
+static WATCHED: Held<BTreeMap<(u32, u64), Option<c_int>>> = Held::new(BTreeMap::new());
 
 fn assign(fd: c_int, number: u32) -> u32 {
     NUMBERS.get(fd as usize).inspect(|entry| entry.store(number, Relaxed));
@@ -65,14 +65,17 @@ pub fn closed(fd: c_int) {
     assign(fd, 0);
 }
 
-/// Notes that an epoll instance reports a descriptor with this data.
-pub fn watches(epoll: c_int, data: u64, fd: c_int) {
-    WATCHED.borrow_mut().insert((number(epoll), data), fd);
+/// Notes that an epoll instance reports a descriptor with this data. If the answer of [`watched`] `must_be_sure`, data that several
+/// descriptors have had stands for none of them.
+pub fn watches(epoll: c_int, data: u64, fd: c_int, must_be_sure: bool) {
+    let watched = &mut *WATCHED.borrow_mut();
+    let known = watched.entry((number(epoll), data)).or_insert(Some(fd));
+    *known = (!must_be_sure || *known == Some(fd)).then_some(fd);
 }
 
 /// The descriptor that an epoll instance was last asked to report with this data.
 pub fn watched(epoll: c_int, data: u64) -> Option<c_int> {
-    WATCHED.borrow().get(&(number(epoll), data)).copied()
+    WATCHED.borrow().get(&(number(epoll), data)).copied()?
 }
 
 /// Notes that a socket was connected.

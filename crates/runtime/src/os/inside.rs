@@ -27,6 +27,8 @@ pub enum Kind {
     Epoll,
     /// An inotify instance.
     Watch,
+    /// A descriptor that receives signals.
+    Signals,
 }
 
 /// How long what is on its way inside the kernel is waited for, nanoseconds: more than delayed acknowledgements take.
@@ -80,12 +82,18 @@ pub fn has_unseen_code() -> bool {
     UNSEEN.load(Relaxed)
 }
 
+/// Whether it is a pipe, an eventfd or one of a pair of sockets, which nobody outside has.
+pub fn is_channel(fd: i32) -> bool {
+    kind(fd) == Kind::Own
+}
+
 fn kind(fd: i32) -> Kind {
     let entry = usize::try_from(fd).ok().and_then(|fd| KINDS.get(fd));
     match entry.map_or(0, |entry| entry.load(Relaxed)) {
         1 => Kind::Own,
         2 => Kind::Epoll,
         3 => Kind::Watch,
+        4 => Kind::Signals,
         _ => Kind::Unknown,
     }
 }
@@ -126,7 +134,7 @@ fn reach_of(fd: i32, depth: u32) -> Reach {
         return Reach::Run;
     }
     match kind(fd) {
-        Kind::Own => Reach::Run,
+        Kind::Own | Kind::Signals => Reach::Run,
         Kind::Watch => Reach::Files,
         Kind::Epoll if depth < DEEPEST => match members(fd) {
             Some(members) => members.map(|fd| reach_of(fd, depth + 1)).max().unwrap_or(Reach::Run),

@@ -170,7 +170,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     if !is_checked {
         library_hooks::attach(&images, None);
     }
-    let opaque = crate::base::system_libraries::opaque(&images);
+    let opaque = crate::prebuilt::opaque(&images);
     let not_rewritten = crate::prebuilt::not_rewritten(&images, &opaque);
     if !not_rewritten.is_empty() {
         crate::os::inside::unseen_code();
@@ -187,6 +187,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
         crate::intercept::stdio::see_every_call();
     }
     observe::start(plan);
+    crate::detect::kernel_order::note_imports(&images);
     crate::detect::unseen::add_libraries(&images, &opaque);
     registration::attach_all();
     if state::scheduler().others.get() || crate::os::peer::present() {

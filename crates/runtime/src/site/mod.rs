@@ -15,6 +15,7 @@ pub mod handler;
 pub mod hot;
 mod layout_version;
 pub mod machine_sites;
+pub mod measure;
 pub mod patch;
 pub mod reached;
 pub mod registration;

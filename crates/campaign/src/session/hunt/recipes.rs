@@ -43,7 +43,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// The quick effort: a detection run, and proofs of what it shows.
+/// The quick effort: a detection run, one in which woken threads go first, and proofs of what they show.
 pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::detect(hunter, Scope::Whole, given)?;
@@ -51,6 +51,7 @@ pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
         races::try_library_pairs(hunter)?;
         stalls::examine(hunter)?;
         search::detect_whole(hunter)?;
+        search::detect_newest_first(hunter)?;
         prove(hunter)?;
         search::try_candidates(hunter)
     })?;

@@ -12,7 +12,7 @@ use crate::store::StoreError;
 use deadheat_confirm::sign::Sign;
 use deadheat_confirm::stall::stall_ms;
 use deadheat_confirm::{Executed, Outcome, ProvenFailure};
-use deadheat_model::{FindingKind, HarmKind, Verdict};
+use deadheat_model::{Evidence, FindingKind, HarmKind, Verdict};
 use deadheat_report::unproven::Unproven;
 use deadheat_report::words::{self, count};
 use deadheat_report::{Finding, Notice, cause};
@@ -34,9 +34,30 @@ pub(super) fn predictions(hunter: &Hunter<'_>) -> Vec<Entry> {
     for claim in ranked.chain(others).filter(|claim| claim.is_listed()) {
         let (finding, execution) = race_entry(archive, &mut names, &claim.about);
         let unproven = why_unproven(hunter, &claim.about);
-        entries.push((Finding { unproven, ..finding }, execution));
+        let finding = match is_observed(hunter, &claim.about, unproven.as_ref()) {
+            true => Finding {
+                evidence: Some(Evidence::Observed),
+                ..finding
+            },
+            false => Finding { unproven, ..finding },
+        };
+        entries.push((finding, execution));
     }
     entries
+}
+
+/// Whether a race without a proof fails the run all the same. Either an exact run has shown it and did not repeat, or no time was left
+/// for such a run, and detection knows every order that it could show.
+fn is_observed(hunter: &Hunter<'_>, race: &Race, why: Option<&Unproven>) -> bool {
+    let (sites, baseline) = (&hunter.phase.sites, &hunter.runner.baseline);
+    let knows_orders = !hunter.phase.limits.may_lack_kernel_order()
+        && sites.foreign().next().is_none()
+        && baseline.opaque_libraries.is_empty();
+    match why {
+        _ if hunter.runner.stage.program.is_python() => false,
+        Some(Unproven::NoTime) => knows_orders && race.case.targets.unordered && !hunter.runner.stage.interrupted(),
+        _ => race.case.unrepeated > 0 && race.case.shown.is_none(),
+    }
 }
 
 /// Why a race that detection saw unordered is not proven. None for any other race.

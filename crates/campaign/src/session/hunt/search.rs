@@ -98,6 +98,27 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
     run_alone(hunter, item)
 }
 
+/// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
+/// One more detection run lets the other threads go first. A long run gets it for its beginning.
+pub(super) fn detect_newest_first(hunter: &mut Hunter<'_>) -> Flow {
+    let first = &hunter.first.summary;
+    let is_due = first.end == RunEnd::Passed && (first.is_long() || !first.is_costly());
+    if !is_due || hunter.runner.baseline.has_one_schedule() || shares_files(hunter) {
+        return Ok(());
+    }
+    let item = Item::Detect {
+        scope: if first.is_long() {
+            Scope::Beginning
+        } else {
+            Scope::Whole
+        },
+        schedule: Schedule::newest_first(),
+        passes: Passes::ReadsFrom,
+        samples: false,
+    };
+    run_alone(hunter, item)
+}
+
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.
 fn search_beginning(hunter: &mut Hunter<'_>) -> Flow {
     let (runner, first) = (&hunter.runner, &hunter.first);

@@ -1,0 +1,180 @@
+//! The accesses that the precompiled functions of libstdc++ and libc++ make to the program's containers and streams.
+//!
+//! Strings need no entry, since the driver's headers have them compiled with the program.
+
+use crate::ir::{self, Ir, Value, is_plain_pointer, operand};
+use crate::measured;
+use crate::statement::{Extent, Statement};
+use deadheat_model::SiteKind::{self, Read, Write};
+use deadheat_wire::measure::{Measure, STREAM_OF_LIBCXX, STREAM_OF_LIBSTDCXX};
+
+/// The size of a link, and the offset of the one to the previous node of a list.
+const LINK: u32 = 8;
+
+/// The mangled names of the stream classes, after `_ZN` and the namespace.
+const STREAMS: [&str; 5] = [
+    "13basic_ostreamI",
+    "13basic_istreamI",
+    "19basic_ostringstreamI",
+    "19basic_istringstreamI",
+    "18basic_stringstreamI",
+];
+const BUFFERS: [&str; 2] = ["15basic_stringbufI", "13basic_filebufI"];
+/// The starts of libstdc++'s functions whose first argument is a stream, if their name has a stream's class.
+const STREAM_FUNCTIONS: [&str; 8] = [
+    "16__ostream_insertI",
+    "17__istream_extract",
+    "4endlI",
+    "5flushI",
+    "lsI",
+    "rsI",
+    "7getlineI",
+    "2wsI",
+];
+
+/// libc++ compiles this function with the program, but it passes its text on to a virtual function of the library.
+pub const PUT_CHARACTERS: &str = "_ZNSt3__124__put_character_sequence";
+
+/// Adds the statements of a call of the function with this symbol.
+pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
+    if !symbol.starts_with("_Z") {
+        return;
+    }
+    let pointer = |n: u32| {
+        (n < ir::argument_count(call))
+            .then(|| operand(call, n))
+            .filter(|value| is_plain_pointer(*value))
+    };
+    let mut add =
+        |kind: SiteKind, pointer: Value, extent: Extent| found.push(Statement::access(call, kind, pointer, extent));
+    let is = |start: &str| symbol.starts_with(start);
+    ir.position(call, call);
+    match [0, 1, 2, 3].map(pointer) {
+        [Some(node), ..] if is("_ZSt18_Rb_tree_incrementP") => {
+            add(Read, node, Extent::Measured(Measure::TreeSuccessor, ir.int(0)))
+        }
+        [Some(node), ..] if is("_ZSt18_Rb_tree_decrementP") => {
+            add(Read, node, Extent::Measured(Measure::TreePredecessor, ir.int(0)))
+        }
+        [_, _, Some(parent), Some(header)] if is("_ZSt29_Rb_tree_insert_and_rebalanceb") => add(
+            Write,
+            parent,
+            measured::with_count(ir, Measure::TreeInsertion, header, operand(call, 0)),
+        ),
+        [_, Some(next), ..] if is("_ZNSt8__detail15_List_node_base7_M_hookE") => {
+            let link = ir.offset(next, ir.int(LINK.into()));
+            add(Write, link, Extent::Bytes(LINK));
+            add(Write, ir.load(ir.ptr, link, LINK), Extent::Bytes(LINK));
+        }
+        [Some(node), ..] if is("_ZNSt8__detail15_List_node_base9_M_unhookE") => {
+            let [next, previous] =
+                [0, LINK].map(|offset| ir.load(ir.ptr, ir.offset(node, ir.int(offset.into())), LINK));
+            add(Write, previous, Extent::Bytes(LINK));
+            add(Write, ir.offset(next, ir.int(LINK.into())), Extent::Bytes(LINK));
+        }
+        // libc++ has compiled `sort` for the arithmetic types.
+        [Some(first), Some(last), ..] if is("_ZNSt3__16__sortIRNS_6__lessI") => {
+            let length = ir.add(ir.address(last), ir.multiply(ir.address(first), ir.int(u64::MAX)));
+            add(Write, first, Extent::Dynamic(length));
+        }
+        // A wide text has more bytes than these.
+        [_, Some(text), ..] if is(PUT_CHARACTERS) && ir::argument_count(call) == 3 => {
+            add(Read, text, Extent::Dynamic(operand(call, 2)))
+        }
+        arguments => {
+            let Some((kind, number, measure, layout)) = stream_use(symbol) else {
+                return;
+            };
+            arguments[number].inspect(|object| add(kind, *object, Extent::Measured(measure, ir.int(layout))));
+            match arguments[1].zip(transfer(symbol)) {
+                Some((text, Transfer::Text)) => add(Read, text, Extent::Dynamic(operand(call, 2))),
+                Some((value, Transfer::Value)) => add(Write, value, Extent::Bytes(1)),
+                Some((string, Transfer::String)) => {
+                    add(Write, ir.offset(string, ir.int(LINK.into())), Extent::Bytes(LINK))
+                }
+                None => {}
+            }
+        }
+    }
+}
+
+/// What the second argument of a stream's function is.
+enum Transfer {
+    /// Text that it writes to the stream, whose length follows.
+    Text,
+    /// A number or buffer that it reads into.
+    Value,
+    /// A string of libstdc++ that it reads into. Its length follows the pointer.
+    String,
+}
+
+fn transfer(symbol: &str) -> Option<Transfer> {
+    let has = |parts: &[&str]| parts.iter().any(|part| symbol.contains(part));
+    if has(&["_ZSt16__ostream_insertI", "5writeEPK"]) {
+        Some(Transfer::Text)
+    } else if has(&["_ZSt7getlineI", "_ZStrsI"]) {
+        has(&["St7__cxx1112basic_string"]).then_some(Transfer::String)
+    } else {
+        has(&["10_M_extractI", "rsER", "4readEP", "7getlineEP"]).then_some(Transfer::Value)
+    }
+}
+
+/// If the function uses a stream's buffer: how, the number of its argument, and the rule for that with its operand.
+fn stream_use(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
+    if let Some(name) = symbol.strip_prefix("_ZSt") {
+        let has_stream = ["RSt13basic_ostreamI", "RSt13basic_istreamI", "RSi"]
+            .iter()
+            .any(|class| name.contains(class));
+        let is_use = has_stream && STREAM_FUNCTIONS.iter().any(|start| name.starts_with(start));
+        // A manipulator only sets the stream's flags.
+        let is_manipulator = name.contains("_Set") || name.contains("_Reset");
+        return (is_use && !is_manipulator).then_some((Write, 0, Measure::StreamBuffer, STREAM_OF_LIBSTDCXX));
+    }
+    let name = symbol.strip_prefix("_ZN")?;
+    let (is_const, name) = name.strip_prefix('K').map_or((false, name), |name| (true, name));
+    let (layout, name) = match name.strip_prefix("St3__1") {
+        Some(name) => (STREAM_OF_LIBCXX, name),
+        None => (
+            STREAM_OF_LIBSTDCXX,
+            name.strip_prefix("St7__cxx11")
+                .or(name.strip_prefix("St"))
+                .unwrap_or(name),
+        ),
+    };
+    let member_of = |classes: &[&str]| after_arguments(classes.iter().find_map(|class| name.strip_prefix(class))?);
+    let of_char = || name.strip_prefix("So").or(name.strip_prefix("Si"));
+    let (measure, member) = match member_of(&BUFFERS) {
+        Some(member) => (Measure::Buffer, member),
+        None => (Measure::StreamBuffer, member_of(&STREAMS).or_else(of_char)?),
+    };
+    let is = |starts: &[&str]| starts.iter().any(|start| member.starts_with(start));
+    let (kind, number) = match is_const {
+        // Its result comes first.
+        true if is(&["3strEv"]) => (Read, 1),
+        false if is(&["6sentryC"]) => (Write, 1),
+        false if is(&["ls", "rs"]) && !member[2..].starts_with("EPF") => (Write, 0),
+        false if is(&["9_M_insertI", "10_M_extractI", "7_M_sync", "3strERK", "4open", "5close"]) => (Write, 0),
+        false
+            if is(&[
+                "3put", "5write", "5flush", "3get", "7getline", "4read", "6ignore", "5seekg", "5seekp",
+            ]) =>
+        {
+            (Write, 0)
+        }
+        _ => return None,
+    };
+    Some((kind, number, measure, layout))
+}
+
+/// The member in a mangled name that goes on with the arguments of a stream's class template.
+fn after_arguments(name: &str) -> Option<&str> {
+    let endings = [
+        "St11char_traitsI_ESaI_EE",
+        "St11char_traitsI_EE",
+        "NS_11char_traitsI_EENS_9allocatorI_EEE",
+        "NS_11char_traitsI_EEE",
+    ];
+    let (character, name) = name.split_at_checked(1)?;
+    let ending = |ending: &&str| name.strip_prefix(&ending.replace("I_E", &format!("I{character}E")));
+    endings.iter().find_map(ending)
+}

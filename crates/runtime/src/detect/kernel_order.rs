@@ -1,0 +1,101 @@
+//! Decides whether a run that proves unordered races may follow the edges through the kernel one by one.
+//!
+//! A missing edge would be a false proof. So a thread that learns something from the kernel is ordered after all earlier events, unless
+//! the runtime has seen everybody who could have told it that. It has not seen another process, or what the C library writes by itself.
+
+use crate::base::held::{Held, Shared};
+use crate::base::images::Image;
+use crate::base::system_libraries;
+use crate::detect::{clocks, observe, weak};
+use crate::os::descriptors::status;
+use crate::os::{inside, peer};
+use crate::sched::state::scheduler;
+use crate::thread::Thread;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use deadheat_model::ObjectKind;
+
+/// Parts of the names of the functions that change files or write to descriptors, and that the runtime does not intercept.
+const UNSEEN_CHANGES: [&str; 9] = [
+    "chmod",
+    "chown",
+    "utime",
+    "mknod",
+    "fallocate",
+    "setxattr",
+    "removexattr",
+    "copy_file_range",
+    "dprintf",
+];
+
+/// The program may tell the kernel something unseen, about any object.
+static IS_BLIND: Shared<Cell<bool>> = Shared::cell(false);
+/// It may change a file's attributes unseen.
+static HAS_UNSEEN_ATTRIBUTES: Shared<Cell<bool>> = Shared::cell(false);
+/// The inodes that a stream may write to, once for each such stream.
+static STREAMS: Held<Vec<u64>> = Held::new(Vec::new());
+
+/// Notes which functions these loaded files can call.
+pub fn note_imports(images: &[Image]) {
+    let own = images.iter().filter(|image| system_libraries::is_instrumented(image));
+    for name in own
+        .flat_map(|image| &image.imports)
+        .filter(|_| clocks::looks_for_unordered())
+    {
+        match UNSEEN_CHANGES.iter().find(|part| name.contains(*part)) {
+            Some(&"dprintf") => lose_sight(),
+            Some(_) => HAS_UNSEEN_ATTRIBUTES.set(true),
+            None => {}
+        }
+    }
+}
+
+/// From now on, the program may tell the kernel anything unseen.
+pub fn lose_sight() {
+    IS_BLIND.set(true);
+}
+
+/// Whether this run proves unordered races, and sees all who use the kernel's objects.
+pub fn is_followed() -> bool {
+    let has_others = scheduler().others.get() || peer::present() || inside::has_unseen_code();
+    clocks::looks_for_unordered() && !IS_BLIND.get() && !has_others
+}
+
+/// Whether every change of a file's attributes is seen.
+pub fn sees_attributes() -> bool {
+    !HAS_UNSEEN_ATTRIBUTES.get()
+}
+
+/// A stream may write to this descriptor from now on.
+pub fn stream_opened(fd: i32) {
+    if clocks::looks_for_unordered() {
+        match status(fd) {
+            stat if stat.st_mode & libc::S_IFMT == libc::S_IFREG => STREAMS.borrow_mut().push(stat.st_ino),
+            stat if stat.st_mode & libc::S_IFMT == libc::S_IFCHR => {}
+            _ => lose_sight(),
+        }
+    }
+}
+
+/// A stream that may have written to this inode is closed.
+pub fn stream_closed(inode: u64) {
+    let streams = &mut *STREAMS.borrow_mut();
+    streams
+        .iter()
+        .position(|known| *known == inode)
+        .inspect(|at| _ = streams.swap_remove(*at));
+}
+
+/// Whether every write to this file is seen. One without a name may have come from `tmpfile`.
+pub fn sees_writes(stat: &libc::stat) -> bool {
+    stat.st_nlink > 0 && !STREAMS.borrow().contains(&stat.st_ino)
+}
+
+/// `t` has learnt something from those who released these keys. With none, it may have been anybody.
+pub fn learn(t: &Thread, keys: Option<impl IntoIterator<Item = u64>>) {
+    let Some(keys) = keys else {
+        return observe::told(t.id, ObjectKind::Descriptor, None);
+    };
+    weak::barrier();
+    (keys.into_iter()).for_each(|key| observe::acquire_edge(t.id, ObjectKind::Descriptor, key));
+}

@@ -1,0 +1,163 @@
+//! Happens-before edges through the file system. A proof relies on them only if it [sees all causes](kernel_order).
+//!
+//! A call that makes a name appear or disappear releases the key of that name, and a look-up acquires those of all names on its path. A key
+//! ignores the directory, so that every spelling of a path has the same.
+
+use crate::base::bytes::c_string;
+use crate::base::sys::sys;
+use crate::detect::kernel_edges::{OTHERS, inode};
+use crate::detect::{clocks, kernel_order, observe};
+use crate::os::usage::is_readable;
+use crate::thread::Thread;
+use alloc::vec::Vec;
+use deadheat_model::ObjectKind;
+use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, c_char, c_int};
+
+/// The key that every change of a name releases. A directory's listing and a symbolic link can show any of those.
+const ALL_NAMES: u64 = OTHERS | 1 << 56;
+/// The key of the names that are not known, which every look-up acquires.
+const UNKNOWN_NAME: u64 = ALL_NAMES | 1;
+/// These directories show the state of threads and descriptors.
+const VIEWS: [&[u8]; 4] = [b"/proc", b"/sys", b"/dev/fd", b"/dev/std"];
+
+/// What a call finds out about a path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Look {
+    /// The call only finds out whether the path exists.
+    Existence,
+    /// It finds out whether the file may be used too.
+    Permission,
+    /// It gets the attributes of the file too, or the entries of the directory.
+    Status,
+}
+
+/// A path that a call is given.
+#[derive(Clone, Copy)]
+pub struct Path {
+    directory: c_int,
+    text: *const c_char,
+}
+
+fn key(name: &[u8]) -> u64 {
+    let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    ALL_NAMES | 1 << 32 | u64::from(name.iter().fold(0x811c_9dc5, mix))
+}
+
+/// Whether this run predicts races, and has threads that a path can order. It follows only the keys of names.
+fn predicts() -> bool {
+    observe::follows_edges() && !clocks::looks_for_unordered() && crate::thread::table::all().unjoined.get() > 0
+}
+
+/// `t` has created some name.
+pub fn name_unknown(t: &Thread) {
+    if clocks::looks_for_unordered() {
+        observe::release_edge(t.id, ObjectKind::Descriptor, UNKNOWN_NAME);
+    }
+}
+
+impl Path {
+    /// The path `text`, relative to a directory's descriptor.
+    ///
+    /// # Safety
+    /// If `text` is readable, it is a C string that outlives the result.
+    pub unsafe fn new(directory: c_int, text: *const c_char) -> Path {
+        Path { directory, text }
+    }
+
+    fn bytes(&self) -> &[u8] {
+        match is_readable(self.text as usize, 1) {
+            // SAFETY: the promise of `new`.
+            true => unsafe { c_string(self.text) },
+            false => &[],
+        }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &[u8]> {
+        self.bytes().split(|byte| *byte == b'/').filter(|name| !name.is_empty())
+    }
+
+    fn status(&self, flags: c_int) -> Option<libc::stat> {
+        let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
+        // SAFETY: the kernel checks the path and fills the buffer.
+        unsafe {
+            let result = sys!(
+                libc::SYS_newfstatat,
+                self.directory,
+                self.text,
+                stat.as_mut_ptr(),
+                flags | libc::AT_EMPTY_PATH
+            );
+            (result == 0).then(|| stat.assume_init())
+        }
+    }
+
+    fn keys(&self, look: Look) -> Option<Vec<u64>> {
+        if !kernel_order::is_followed() || VIEWS.iter().any(|view| self.bytes().starts_with(view)) {
+            return None;
+        }
+        let (mut keys, kind) = (
+            Vec::from_iter(self.names().map(key).chain([UNKNOWN_NAME])),
+            |stat: &libc::stat| stat.st_mode & S_IFMT,
+        );
+        let is_link = self
+            .status(libc::AT_SYMLINK_NOFOLLOW)
+            .is_some_and(|stat| kind(&stat) == S_IFLNK);
+        keys.extend(is_link.then_some(ALL_NAMES));
+        match self.status(0).filter(|_| look != Look::Existence) {
+            Some(_) if !kernel_order::sees_attributes() => return None,
+            Some(_) if look == Look::Permission => {}
+            Some(stat) if kind(&stat) == S_IFDIR => keys.push(ALL_NAMES),
+            Some(stat) if kind(&stat) == S_IFREG && !kernel_order::sees_writes(&stat) => return None,
+            Some(stat) => keys.push(inode(&stat)),
+            None => {}
+        }
+        Some(keys)
+    }
+
+    /// `t` has looked this path up.
+    pub fn look_up(self, t: &Thread, look: Look) {
+        if predicts() {
+            self.names()
+                .for_each(|name| observe::acquire_edge(t.id, ObjectKind::Descriptor, key(name)));
+        }
+        kernel_order::learn(t, self.keys(look));
+    }
+
+    /// Notes what is at this path before a call that may change it.
+    pub fn before_change(self) -> Watched {
+        let before = (clocks::looks_for_unordered() || predicts()).then(|| self.status(libc::AT_SYMLINK_NOFOLLOW));
+        Watched { path: self, before }
+    }
+}
+
+/// A path that a call may change.
+pub struct Watched {
+    path: Path,
+    /// Its status before the call, in a run that needs that.
+    before: Option<Option<libc::stat>>,
+}
+
+impl Watched {
+    /// `t` has made the call. If that has changed nothing, nobody can learn of it.
+    pub fn after_change(self, t: &Thread) {
+        let path = self.path;
+        path.look_up(t, Look::Existence);
+        let Some(before) = self.before else { return };
+        let release = |key: u64| observe::release_edge(t.id, ObjectKind::Descriptor, key);
+        let (after, number) = (path.status(libc::AT_SYMLINK_NOFOLLOW), |stat: libc::stat| stat.st_ino);
+        // A link may have led the call to another name.
+        let is_link = before.is_some_and(|stat| stat.st_mode & S_IFMT == S_IFLNK);
+        if before.map(number) != after.map(number) || is_link {
+            path.names()
+                .last()
+                .map(key)
+                .into_iter()
+                .chain([ALL_NAMES])
+                .for_each(release);
+        }
+        let size = |stat: Option<libc::stat>| stat.map(|stat| (stat.st_ino, stat.st_size));
+        if size(before) != size(after) || is_link {
+            before.iter().chain(&path.status(0)).map(inode).for_each(release);
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Reads the formats of `printf` and `scanf`, for the pass where they are constants and for the runtime where they are not.
+
+use alloc::vec::Vec;
+
+/// How an argument is passed and used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Argument {
+    /// An integer or a pointer that is not followed.
+    Integer,
+    /// A `double`.
+    Double,
+    /// A `long double`.
+    LongDouble,
+    /// A string, of which so much is printed.
+    String(Precision),
+}
+
+/// The most characters of a string that are printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Precision {
+    /// All of them.
+    Unlimited,
+    /// This many.
+    Fixed(u32),
+    /// As many as the previous argument says, unless that is negative.
+    Previous,
+}
+
+/// The arguments that a format takes. The list ends at a conversion that is not standard, or that names its argument by a number.
+pub fn arguments(mut format: &[u8]) -> impl Iterator<Item = Argument> {
+    let conversions = core::iter::from_fn(move || {
+        let rest = &format[format.iter().position(|byte| *byte == b'%')? + 1..];
+        let is_modifier = |byte: &&u8| b"0123456789-+ #'.*hljztLq".contains(byte);
+        let (modifiers, rest) = rest.split_at(rest.iter().take_while(is_modifier).count());
+        let (letter, rest) = rest.split_first()?;
+        format = rest;
+        let argument = match letter {
+            b'%' | b'm' => None,
+            b's' if !modifiers.contains(&b'l') => Some(Argument::String(precision(modifiers))),
+            _ if b"diouxXcspn".contains(letter) => Some(Argument::Integer),
+            _ if !b"eEfFgGaA".contains(letter) => return None,
+            _ if modifiers.contains(&b'L') => Some(Argument::LongDouble),
+            _ => Some(Argument::Double),
+        };
+        let stars = modifiers.iter().filter(|byte| **byte == b'*');
+        Some(stars.map(|_| Argument::Integer).chain(argument))
+    });
+    conversions.fuse().flatten()
+}
+
+fn precision(modifiers: &[u8]) -> Precision {
+    let Some(dot) = modifiers.iter().position(|byte| *byte == b'.') else {
+        return Precision::Unlimited;
+    };
+    let digits = modifiers[dot + 1..].iter().take_while(|byte| byte.is_ascii_digit());
+    let append = |number: u32, digit: &u8| number.saturating_mul(10).saturating_add((digit - b'0').into());
+    match modifiers.get(dot + 1) {
+        Some(b'*') => Precision::Previous,
+        _ => Precision::Fixed(digits.fold(0, append)),
+    }
+}
+
+/// The bytes that each conversion of `scanf` stores, with 0 for a string. The list ends at a conversion that is not standard, and at
+/// `%n`, which the result does not count.
+pub fn scanned_sizes(mut format: &[u8]) -> Vec<u64> {
+    let mut sizes = Vec::new();
+    while let Some(start) = format.iter().position(|byte| *byte == b'%') {
+        let rest = &format[start + 1..];
+        let is_modifier = |byte: &&u8| b"0123456789*hljztLq".contains(byte);
+        let (modifiers, rest) = rest.split_at(rest.iter().take_while(is_modifier).count());
+        let Some((letter, mut rest)) = rest.split_first() else {
+            break;
+        };
+        let count = |wanted: &[u8]| modifiers.iter().filter(|byte| wanted.contains(byte)).count();
+        let is_long = count(b"ljztLq") > 0;
+        let size = match letter {
+            b'%' => None,
+            b's' | b'[' if !is_long => Some(0),
+            b'c' => Some(1),
+            b'p' => Some(8),
+            _ if b"diouxXeEfFgGaA".contains(letter) => Some(if is_long { 8 } else { 4 >> count(b"h").min(2) }),
+            _ => break,
+        };
+        if *letter == b'[' {
+            // The first member of a set may be the closing bracket.
+            let members = rest.iter().enumerate().skip(1 + usize::from(rest.starts_with(b"^")));
+            let end = members.filter(|(_, byte)| **byte == b']').map(|(at, _)| at).next();
+            rest = &rest[end.unwrap_or(rest.len())..];
+        }
+        sizes.extend(size.filter(|_| count(b"*") == 0));
+        format = rest;
+    }
+    sizes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Argument::*, Precision::*, arguments, scanned_sizes};
+    use alloc::vec::Vec;
+
+    #[test]
+    fn each_conversion_takes_its_arguments() {
+        let of = |format: &str| Vec::from_iter(arguments(format.as_bytes()));
+        assert_eq!(of("100%% %m %-8s %5.2f"), [String(Unlimited), Double]);
+        assert_eq!(
+            of("%*.*s %.12s"),
+            [Integer, Integer, String(Previous), String(Fixed(12))]
+        );
+        assert_eq!(of("%ls %Lg %.s"), [Integer, LongDouble, String(Fixed(0))]);
+        assert_eq!(of("%d %2$s %s"), [Integer]);
+    }
+
+    #[test]
+    fn each_conversion_stores_its_size() {
+        assert_eq!(scanned_sizes(b"%d %*d %hhu %lf %9s %c"), [4, 1, 8, 0, 1]);
+        assert_eq!(scanned_sizes(b"%[]%d] %hd %n %d"), [0, 2]);
+        assert_eq!(scanned_sizes(b"%2$d %1$d"), []);
+    }
+}
