@@ -101,7 +101,7 @@ impl Minimiser<'_> {
         };
         let (between, again) = (&story.steps[swap.first], &story.steps[swap.second]);
         let ended = proof.run.records.worst_end().and_then(|ended| ended.at.as_ref());
-        let last = story.steps.last().map(|step| step.thread);
+        let last = (story.steps.last().filter(|step| step.kind != StepKind::Ends)).map(|step| step.thread);
         let checker = ended.map(|(thread, _)| *thread).or(last).unwrap_or(ThreadId::MAIN);
         // The test's own thread may keep what it has read after a sleep, and check that later.
         let only_reads = |step: &Step| step.access.is_some_and(|access| !access.kind.writes());
@@ -130,7 +130,11 @@ impl Minimiser<'_> {
         // A test framework goes on after a failed check, so its message tells when that was.
         let created = story.steps.iter().find(|step| step.kind == StepKind::Creates);
         let last_end = ends.iter().map(|step| step.step).max().unwrap_or(0);
-        let mut plan = proof.plan.clone();
+        // A traced run flushes its output at the bound.
+        let mut plan = Plan {
+            trace: true,
+            ..proof.plan.clone()
+        };
         plan.extension.second.max_steps = last_end.saturating_sub(created.map_or(0, |step| step.step)).max(1);
         let until_ends = self.executor.run(&plan)?;
         Ok(failed_checks::announced(&until_ends).len() <= usual)

@@ -104,10 +104,22 @@ pub fn refuse(why: &str) -> ! {
 pub fn end_early() -> ! {
     // SAFETY: the process ends here.
     unsafe { held::abandon_borrows() };
+    if crate::base::settings::plan().is_some_and(|plan| plan.trace) {
+        flush_standard_output();
+    }
     report::write(&Record::EndedEarly);
     IS_EARLY.store(true, Release);
     finish(EndKind::Exit(0), None);
     crate::base::sys::exit_group(0)
+}
+
+/// Lets the tool see all that the program has printed up to the end of a trace.
+fn flush_standard_output() {
+    unsafe extern "C" {
+        static stdout: *mut libc::FILE;
+    }
+    // SAFETY: no other thread runs, and none is paused inside the C library.
+    unsafe { real!(fflush_unlocked: fn(*mut libc::FILE) -> libc::c_int)(stdout) };
 }
 
 static IS_EARLY: AtomicBool = AtomicBool::new(false);

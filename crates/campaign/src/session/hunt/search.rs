@@ -5,7 +5,7 @@ use super::prove::prove;
 use super::side_effects::shares_files;
 use super::{baseline_runs, batch, directed, explain, first_run, intake, searchable, stalls};
 use crate::budget::reserve;
-use crate::predict::detection::{Examined, Passes};
+use crate::predict::detection::{Detection, Examined, Passes};
 use deadheat_confirm::Account;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_planner::ablation::Rule;
@@ -99,24 +99,27 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 }
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// One more detection run lets the other threads go first. A long run gets it for its beginning.
+/// One more detection run lets woken threads go first, and adds only the pairs that it leaves unordered.
 pub(super) fn detect_newest_first(hunter: &mut Hunter<'_>) -> Flow {
-    let first = &hunter.first.summary;
-    let is_due = first.end == RunEnd::Passed && (first.is_long() || !first.is_costly());
-    if !is_due || hunter.runner.baseline.has_one_schedule() || shares_files(hunter) {
+    let (runner, first) = (&hunter.runner, &hunter.first.summary);
+    if first.end != RunEnd::Passed || runner.baseline.has_one_schedule() || shares_files(hunter) {
         return Ok(());
     }
-    let item = Item::Detect {
-        scope: if first.is_long() {
-            Scope::Beginning
-        } else {
-            Scope::Whole
-        },
-        schedule: Schedule::newest_first(),
-        passes: Passes::ReadsFrom,
-        samples: false,
+    let scope = match first.is_long() && first.is_costly() {
+        true => Scope::Beginning,
+        false => Scope::Whole,
     };
-    run_alone(hunter, item)
+    hunter.go_on(false, "detecting")?;
+    let (runner, begun) = (&hunter.runner, Instant::now());
+    let plan = Schedule::newest_first().apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
+    let limit = runner.leave_reserve();
+    let mut detection = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &Examined::default())?;
+    drop(limit);
+    (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
+    intake::detection(hunter, detection)?;
+    hunter.searches.scope = scope;
+    hunter.times.detecting += begun.elapsed();
+    Ok(())
 }
 
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.
