@@ -1,4 +1,4 @@
-//@ expect: timing
+//@ expect: timing(300)
 // The check follows only a sleep. Its message stays in the buffer of stdout until the worker has been joined.
 #include <pthread.h>
 #include <stdio.h>

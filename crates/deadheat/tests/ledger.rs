@@ -188,3 +188,22 @@ fn a_baseline_of_timing_assumptions_accepts_those_that_are_bugs() {
         assert_eq!(status, 0, "{report}");
     }
 }
+
+#[test]
+fn what_is_accepted_hides_no_bug_that_fails_the_same_check() {
+    let place = Place::new("ledger-one-check");
+    place.build("parts", include_str!("ledger/one_check.c"));
+    for (part, rule) in [("h", "race:count_hit"), ("v", "atomicity:count_visit")] {
+        place.write("known.supp", rule);
+        place.write("known.json", &hunt(&place, &[], &["./parts", part]).1.to_string());
+        for options in [["--suppressions", "known.supp"], ["--baseline", "known.json"]] {
+            let (status, report) = hunt(&place, &options, &["./parts", part]);
+            assert_eq!(status, 0, "{part} {options:?}: {report}");
+            let (status, report) = hunt(&place, &options, &["./parts", &format!("{part}d")]);
+            assert!(
+                status == 1 && report["findings"].to_string().contains("deposit"),
+                "{part} {options:?}: {report}"
+            );
+        }
+    }
+}

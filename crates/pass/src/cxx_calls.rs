@@ -1,12 +1,13 @@
 //! The accesses that the precompiled functions of libstdc++ and libc++ make to the program's containers and streams.
 //!
-//! Strings need no entry, since the driver's headers have them compiled with the program.
+//! The members of strings need no entry, since the driver's headers have them compiled with the program.
 
 use crate::ir::{self, Ir, Value, is_plain_pointer, operand};
 use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind::{self, Read, Write};
 use deadheat_wire::measure::{Measure, STREAM_OF_LIBCXX, STREAM_OF_LIBSTDCXX};
+use llvm_sys::LLVMIntPredicate::LLVMIntNE;
 
 /// The size of a link, and the offset of the one to the previous node of a list.
 const LINK: u32 = 8;
@@ -77,6 +78,17 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
             let length = ir.add(ir.address(last), ir.multiply(ir.address(first), ir.int(u64::MAX)));
             add(Write, first, Extent::Dynamic(length));
         }
+        [_, Some(text), ..] if is_exception_constructor(symbol) && symbol.ends_with("EPKc") => {
+            add(Read, text, Extent::CString)
+        }
+        arguments if let Some(number) = string_argument(symbol) => {
+            for (bytes, extent) in arguments[number]
+                .into_iter()
+                .flat_map(|string| string_parts(ir, string, symbol))
+            {
+                add(Read, bytes, extent);
+            }
+        }
         // A wide text has more bytes than these.
         [_, Some(text), ..] if is(PUT_CHARACTERS) && ir::argument_count(call) == 3 => {
             add(Read, text, Extent::Dynamic(operand(call, 2)))
@@ -96,6 +108,44 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
             }
         }
     }
+}
+
+fn is_exception_constructor(symbol: &str) -> bool {
+    let classes = ["_errorC", "invalid_argumentC", "out_of_rangeC"];
+    symbol.starts_with("_ZNSt") && classes.iter().any(|class| symbol.contains(class))
+}
+
+/// The number of the argument that is a string which the function reads.
+fn string_argument(symbol: &str) -> Option<usize> {
+    let has_string = |starts: [&str; 2]| starts.iter().any(|start| symbol.contains(start));
+    let of_constructor = ["ERKNSt7__cxx1112basic_stringIc", "ERKNSt3__112basic_stringIc"];
+    if is_exception_constructor(symbol) && has_string(of_constructor) {
+        return Some(1);
+    }
+    // libc++ has compiled `"text" + string`, whose result comes first, and `stoi` and its like.
+    let name = symbol.strip_prefix("_ZNSt3__1")?;
+    let parses = name.get(1..).is_some_and(|name| name.starts_with("sto")) && name.contains("ERKNS_12basic_stringIc");
+    name.starts_with("plIcNS_11char_traitsIcEE")
+        .then_some(2)
+        .or(parses.then_some(0))
+}
+
+/// The length and the characters of a string, in the layout of the library that has this symbol.
+fn string_parts(ir: &Ir, string: Value, symbol: &str) -> [(Value, Extent); 2] {
+    let field = |number: u32| ir.offset(string, ir.int((number * LINK).into()));
+    let length = ir.load(ir.i64, field(1), LINK);
+    if !symbol.contains("St3__1") {
+        return [
+            (field(1), Extent::Bytes(LINK)),
+            (ir.load(ir.ptr, string, LINK), Extent::Dynamic(length)),
+        ];
+    }
+    // The first byte has a flag for a long string, and above it the length of a short one, whose characters follow.
+    let first = ir.widen(ir.load(ir.i8, string, 1));
+    let is_long = ir.compare(LLVMIntNE, ir.and(first, ir.int(1)), ir.int(0));
+    let characters = ir.select(is_long, ir.load(ir.ptr, field(2), LINK), ir.offset(string, ir.int(1)));
+    let length = ir.select(is_long, length, ir.shift_right(first, ir.int(1)));
+    [(string, Extent::Bytes(1)), (characters, Extent::Dynamic(length))]
 }
 
 /// What the second argument of a stream's function is.

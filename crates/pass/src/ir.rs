@@ -143,6 +143,10 @@ impl Ir {
         self.ours(llvm!(LLVMBuildMul(self.builder, a, b, c"".as_ptr())))
     }
 
+    pub fn shift_right(&self, a: Value, b: Value) -> Value {
+        self.ours(llvm!(LLVMBuildLShr(self.builder, a, b, c"".as_ptr())))
+    }
+
     pub fn select(&self, condition: Value, yes: Value, no: Value) -> Value {
         self.ours(llvm!(LLVMBuildSelect(self.builder, condition, yes, no, c"".as_ptr())))
     }

@@ -177,7 +177,12 @@ fn laid<'f>(findings: impl Iterator<Item = &'f Finding>) -> HashSet<(HarmKind, S
 
 /// Whether a racing pair among the findings has this bad end as its harm.
 pub(crate) fn is_laid(end: &Finding, findings: &[Finding]) -> bool {
-    cause(end).is_some_and(|cause| laid(findings.iter()).contains(&cause))
+    shared_cause(end).is_some_and(|cause| laid(findings.iter()).contains(&cause))
+}
+
+/// The cause that a race may share with a failure. A gap between two locks or atomic operations is a bug of its own.
+fn shared_cause(end: &Finding) -> Option<(HarmKind, String)> {
+    cause(end).filter(|_| end.kind != FindingKind::AtomicityViolation)
 }
 
 /// Whether a finding is a bad end and no more. A predicted cycle of waiting was tried for itself.
@@ -189,7 +194,7 @@ pub(crate) fn is_mere_end(finding: &Finding) -> bool {
 /// assumptions whose failure is known to need no stall.
 pub fn leave_out_laid<T>(found: &mut Vec<T>, of: impl Fn(&T) -> &Finding) {
     let laid = laid(found.iter().map(&of));
-    found.retain(|f| !(is_mere_end(of(f)) && cause(of(f)).is_some_and(|cause| laid.contains(&cause))));
+    found.retain(|f| !(is_mere_end(of(f)) && shared_cause(of(f)).is_some_and(|cause| laid.contains(&cause))));
     let failure = |f: &Finding| (cause(f), f.harm.clone());
     let harmful = found.iter().map(&of).filter(|f| f.verdict == Verdict::Harmful);
     let harmful: Vec<_> = harmful.map(failure).collect();

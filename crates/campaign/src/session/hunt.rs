@@ -55,6 +55,7 @@ mod recipes;
 mod remedies;
 mod report;
 mod runner;
+mod same_end;
 mod search;
 mod searchable;
 mod side_effects;

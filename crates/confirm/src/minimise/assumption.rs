@@ -12,7 +12,7 @@ use crate::outcome::{Outcome, failed_checks};
 use crate::run::plans::with;
 use crate::run::{Run, RunError};
 use crate::verdict::proof::Proof;
-use deadheat_model::ThreadId;
+use deadheat_model::{SiteKind, ThreadId};
 use deadheat_wire::plan::{Deviation, Plan, Policy, Switch};
 use deadheat_wire::record::{Step, StepKind};
 
@@ -100,11 +100,18 @@ impl Minimiser<'_> {
             return Ok(false);
         };
         let (between, again) = (&story.steps[swap.first], &story.steps[swap.second]);
+        let only_reads = |step: &Step| step.access.is_some_and(|access| !access.kind.writes());
+        let stores = |step: &Step| step.access.is_some_and(|access| access.kind == SiteKind::AtomicStore);
+        let own = |step: &&Step| step.thread == again.thread && at_one_object(step, again);
+        // No later check could see an update that is overwritten, so its time does not matter.
+        let has_read = story.steps[..swap.second].iter().rfind(own).is_some_and(only_reads);
+        if has_read && between.access.is_some_and(|access| access.kind.writes()) && stores(again) {
+            return Ok(true);
+        }
         let ended = proof.run.records.worst_end().and_then(|ended| ended.at.as_ref());
         let last = (story.steps.last().filter(|step| step.kind != StepKind::Ends)).map(|step| step.thread);
         let checker = ended.map(|(thread, _)| *thread).or(last).unwrap_or(ThreadId::MAIN);
         // The test's own thread may keep what it has read after a sleep, and check that later.
-        let only_reads = |step: &Step| step.access.is_some_and(|access| !access.kind.writes());
         let mut during = story.steps[swap.first..]
             .iter()
             .filter(|step| step.thread == checker && at_one_object(step, between));

@@ -128,6 +128,8 @@ pub(super) struct Proofs {
     pub has_tried_library_pairs: bool,
     /// A use of a freed block has had its further seeds.
     pub has_retried_freed_use: bool,
+    /// Further failing runs of searches, which may show [another bug](super::same_end).
+    pub same_ends: Vec<deadheat_confirm::log::Example>,
     /// The number of findings that have had their minimisation.
     pub minimised: u32,
     /// The counts of the static warnings, and those whose statements the program lacks.

@@ -2,7 +2,7 @@
 
 use super::hunter::{Flow, Hunter};
 use super::prove::prove;
-use super::races;
+use super::{races, same_end};
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::search::summary;
 use deadheat_confirm::failure::happened;
@@ -45,6 +45,7 @@ pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Re
     if limit.is_some() && hunter.proofs.revision != hunter.phase.candidates.revision() {
         hunter.proofs.limit_after_stop = limit;
     }
+    same_end::keep(hunter, &detection.plan, &detection.first);
     hunter.progress.candidates(hunter.phase.candidates.len());
     Ok(Observation {
         run,
@@ -83,6 +84,7 @@ fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
         return Ok(());
     }
     hunter.runner.judge().submit(plan, run)?;
+    same_end::keep(hunter, plan, run);
     prove(hunter)
 }
 

@@ -268,8 +268,12 @@ impl<'a> Ledger<'a> {
             let is_open = claim.about.sighting.is_sought && claim.state() == State::Open;
             is_open || claim.state() == State::Unproven || claim.about.reported == Reported::Assumption
         };
-        let can_accept = self.acceptance.has_baseline || !self.acceptance.suppressions.is_empty();
-        can_accept && !self.fails_test() && !self.signs.iter().any(is_doubtful)
+        self.may_accept_all() && !self.signs.iter().any(is_doubtful)
+    }
+
+    /// Whether the user accepts some findings, and none is sure to fail the test.
+    pub fn may_accept_all(&self) -> bool {
+        (self.acceptance.has_baseline || !self.acceptance.suppressions.is_empty()) && !self.fails_test()
     }
 
     /// Adds to the planner's view what may end a search early.

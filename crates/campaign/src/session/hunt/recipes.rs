@@ -6,7 +6,7 @@ use super::conclusion::{self, Coverage, until_stopped};
 use super::hunter::{Depth, Hunter};
 use super::other_callers::other_callers;
 use super::prove::prove;
-use super::{baseline_runs, first_run, intake, notices, predictions, races, report, search, stalls, verdict};
+use super::{baseline_runs, first_run, intake, notices, predictions, races, report, same_end, search, stalls, verdict};
 use crate::options::{Hunt, HuntError};
 use crate::predict::detection::{Detection, Examined, Passes};
 use deadheat_confirm::Case;
@@ -36,7 +36,8 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
         first_run::detect(hunter, first_run::probing_scope(hunter, given.as_ref()), given)?;
         prove(hunter)?;
         races::try_library_pairs(hunter)?;
-        search::search(hunter)
+        search::search(hunter)?;
+        hunter.as_proof(same_end::examine)
     })?;
     let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
     (hunter.notes).extend(hunter.archive.store.report_fixed(hunter.archive.input, &findings));

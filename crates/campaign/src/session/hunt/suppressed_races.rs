@@ -11,7 +11,7 @@ use crate::predict::candidate::Candidate;
 use deadheat_confirm::Case;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::limits::MAX_EXAMINED;
-use deadheat_model::{FindingKind, Verdict};
+use deadheat_model::Verdict;
 use deadheat_report::{Finding, cause};
 
 /// The suppressed races that are proven, each with its rule.
@@ -55,9 +55,8 @@ impl SuppressedRaces {
     pub fn explain(&self, hunter: &mut Hunter<'_>, failure: &Finding) -> bool {
         let causes = |(race, _): &&(Finding, String)| {
             // An exit status says nothing about its cause. A lost update needs a switch inside the racing statement,
-            // which no run made while the race was suppressed, and a gap between two locks is a bug of its own.
-            let is_other_bug =
-                failure.kind == FindingKind::AtomicityViolation || race.orders.first().is_some_and(|order| order.torn);
+            // which no run made while the race was suppressed.
+            let is_other_bug = race.orders.first().is_some_and(|order| order.torn);
             cause::explains(race, failure) || !is_other_bug && bad_end::is_laid(failure, std::slice::from_ref(race))
         };
         let race = self.0.iter().find(causes).filter(|_| bad_end::is_mere_end(failure));
