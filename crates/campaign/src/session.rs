@@ -227,6 +227,7 @@ impl<'a> Session<'a> {
             suite: options.share.map(|share| hunt::InSuite {
                 host: Arc::default(),
                 first: None,
+                is_reused: false,
                 deadline: None,
                 share: Some(share),
                 codes: &codes,

@@ -37,12 +37,12 @@ fn split(text: &str) -> (String, String) {
     (join(&plan.ours), join(&plan.theirs))
 }
 
-const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fno-optimize-sibling-calls -fpass-plugin=/dh/llvm/22/libdeadheat_pass.so \
+const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -isystem/dh/include/deadheat_cxx -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fno-optimize-sibling-calls -fpass-plugin=/dh/llvm/22/libdeadheat_pass.so \
      -Xclang -load -Xclang /dh/llvm/22/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values \
      -Xclang -fexperimental-assignment-tracking=disabled -mllvm -enable-shrink-wrap=false \
      -Xclang -fexperimental-sanitize-metadata=atomics";
 /// Where `deadheat.h` is.
-const HEADER: &str = "-D__DEADHEAT__=1 -idirafter/dh/include";
+const HEADER: &str = "-D__DEADHEAT__=1 -idirafter/dh/include -isystem/dh/include/deadheat_cxx";
 const PROGRAM: &str = "-pie -Wl,--dynamic-list=/dh/deadheat_rt.list /dh/deadheat_rt.o /dh/deadheat_module.o \
      -Wl,--push-state,--no-as-needed,-lpthread,-ldl,-lrt,-lutil,--pop-state";
 

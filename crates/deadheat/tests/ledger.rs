@@ -112,7 +112,7 @@ fn a_suppressed_failure_does_not_explain_one_that_does_not_repeat() {
         static void *work(void *mark) {\n    if (phase == 2) give_up();";
     let source = include_str!("ledger/unrepeatable.c").replace("static void *work(void *mark) {", aborts);
     place.build("test", &source.replace("phase = 2;", "phase = 2;\n    phase = 3;"));
-    place.write("known.supp", "race:give_up");
+    place.write("known.supp", "race:^work$");
     let options = ["-j", "1", "--no-isolation", "--suppressions", "known.supp"];
     let (status, report) = hunt(&place, &options, &["./test", place.join("mark").to_str().unwrap()]);
     let stats = &report["stats"];

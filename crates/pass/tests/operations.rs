@@ -104,7 +104,7 @@ fn memory_functions_are_ranges() {
         "5 Write 100",
         "8 Read dynamic",
         "8 Read dynamic",
-        "10 Read dynamic inexact",
+        "10 Read UntilByte",
     ];
     expect(&ALL, &[], source, &expected);
 }
@@ -116,16 +116,16 @@ fn string_functions() {
         strncpy(d, s, 9);\n}\nchar *h(char *s) {\nreturn strdup(s); }";
     let expected = [
         "3 Read string",
-        "4 Read string inexact",
-        "4 Read string inexact",
+        "4 Read Compared",
+        "4 Read Compared",
         "5 Read string",
-        "6 Read string inexact",
+        "6 Read StringUntilByte",
         "8 Read string",
         "8 Write dynamic",
         "9 Read string",
         "9 Read string",
         "9 Write dynamic",
-        "10 Read dynamic inexact",
+        "10 Read UntilByte",
         "10 Write 9",
         "13 Read string",
     ];

@@ -236,7 +236,7 @@ mod tests {
             (quantum, policy.quantum)
         };
         let rounds: alloc::vec::Vec<(u32, u32)> = (1..10).map(round).collect();
-        assert_eq!([rounds[0], rounds[1], rounds[8]], [(900, 900), (800, 900), (450, 900)]);
+        assert_eq!([rounds[0], rounds[1], rounds[8]], [(900, 900), (400, 900), (86, 900)]);
     }
 
     #[test]

@@ -120,7 +120,8 @@ fn unmatched() -> Result<Vec<String>, Box<dyn Error>> {
     cxx.extend(
         exports
             .lines()
-            .filter(|name| name.starts_with("_Z"))
+            // The cases with libc++ check its names.
+            .filter(|name| name.starts_with("_Z") && !name.starts_with("_ZNSt3__1"))
             .chain(still_used(&IN_CXX)?),
     );
     Ok([missing(&rust, &rust_library()?), missing(&cxx, &cxx_library()?)].concat())

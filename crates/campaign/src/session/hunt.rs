@@ -13,10 +13,11 @@
 //! - [`notices`], [`other_callers`], [`suppressed_races`], [`baseline_failure`]: parts of the conclusion and the report;
 //! - [`search`]: gives the planner its turns;
 //! - [`stalls`]: tells timing assumptions from bugs;
-//! - [`explain`], [`remedies`]: minimise proofs, and test advice;
 //! - [`first_run`]: the first detection run;
 //! - [`batch`], [`directed`], [`plans`]: make the runs that the planner has chosen;
 //! - [`intake`]: takes in the results of a search's runs;
+//! - [`same_end`]: looks for another bug behind an accepted failure;
+//! - [`explain`], [`remedies`]: minimise proofs, and test advice;
 //! - [`prove`]: proves the claims that are due;
 //! - [`races`], [`failures`]: the proofs of each kind of claim;
 //! - [`publish`]: hands a proof to the session and the store;

@@ -82,7 +82,7 @@ fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_in_code_th
     place.write("deadheat.toml", "effort = \"quick\"\n");
     let quick = test(&place, &[]);
     assert_eq!(with_findings(&quick), [11]);
-    assert_eq!(column(&quick, "runs")[..11], [1; 11]);
+    assert_eq!(column(&quick, "runs")[..11], [2; 11]);
     assert_eq!(
         (&quick["stats"]["effort"], &quick["stats"]["complete"]),
         (&"quick".into(), &true.into())

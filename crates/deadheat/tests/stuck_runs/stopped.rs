@@ -53,7 +53,7 @@ fn a_race_before_a_long_computation_is_proven() {
 
 #[test]
 fn a_race_before_an_end_that_the_runtime_cannot_see_is_proven() {
-    let place = build("stopped-killed", "shared++", "shared++", "raise(SIGKILL)");
+    let place = build("stopped-killed", "shared++", "shared++", r#"system("kill -9 $PPID")"#);
     assert_eq!(proven(&place)["object"]["name"], "shared");
 }
 

@@ -1,6 +1,7 @@
 //! Compiles small sources with the plugin, links them and reads their tables.
 
 use deadheat_model::{MemoryOrder, SiteKind};
+use deadheat_wire::measure::Measure;
 use deadheat_wire::object::*;
 use deadheat_wire::sites::{Section, Site, Tables, Unit};
 use object::{Object, ObjectSection, ObjectSymbol};
@@ -207,6 +208,9 @@ impl Built {
 /// A statement as text: `LINE KIND SIZE FLAGS… ORDERS…`.
 pub fn describe(site: &Site) -> String {
     let mut text = format!("{} {:?}", site.location.as_ref().map_or(0, |l| l.line), site.desc.kind);
+    if site.desc.flags & FLAGS_MEASURED == FLAGS_MEASURED {
+        return format!("{text} {:?}", Measure::numbered(site.desc.size).unwrap());
+    }
     if site.desc.size > 0 {
         text += &format!(" {}", site.desc.size);
     }

@@ -196,6 +196,8 @@ pub(super) struct Seen {
     pub tries: u32,
     pub failure: Option<ProvenFailure>,
     pub reported: Reported,
+    /// Another claim has the same sign, and this one's failure has [a cause of its own](super::same_end).
+    pub has_own_gap: bool,
     /// The proof, if it is a misuse.
     pub misuse: Option<Proof>,
 }
@@ -208,6 +210,7 @@ impl Seen {
             tries: 0,
             failure: None,
             reported: Reported::Failure,
+            has_own_gap: false,
             misuse: None,
         }
     }

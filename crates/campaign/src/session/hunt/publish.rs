@@ -12,6 +12,7 @@ use deadheat_confirm::sign::Sign;
 use deadheat_confirm::{Case, ProvenFailure};
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_report::Finding;
+use deadheat_report::cause::{self, Origin, Sources};
 use std::time::Instant;
 
 pub(super) fn race_entry(archive: Archive<'_>, names: &mut Names<'_>, race: &Race) -> Entry {
@@ -37,11 +38,15 @@ pub(super) fn cycle_entry(archive: Archive<'_>, names: &mut Names<'_>, Cycle { c
 /// The failure or the misuse of a sign. A misuse without a proof is suspected.
 pub(super) fn sign_entry(archive: Archive<'_>, names: &mut Names<'_>, seen: &Seen) -> Option<Entry> {
     if let Some(failure) = &seen.failure {
-        let finding = match seen.reported {
+        let mut finding = match seen.reported {
             Reported::Failure => bad_end::finding(names, failure),
             Reported::Crash => bad_end::crash(names, failure),
             Reported::Assumption => bad_end::timing(names, failure),
         };
+        if seen.has_own_gap {
+            let origin = Origin::of(&finding, None, &mut Sources::default());
+            finding.fingerprint = cause::corrected(&finding.fingerprint, &origin.key);
+        }
         return Some((finding, Some(archive.execution(&failure.proof))));
     }
     let proof = seen.misuse.as_ref();

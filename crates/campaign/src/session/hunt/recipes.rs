@@ -45,14 +45,17 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
 }
 
 /// The quick effort: a detection run, one in which woken threads go first, and proofs of what they show.
-pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
+/// A test whose earlier search `is_reused` needs only the first.
+pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused: bool) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::detect(hunter, Scope::Whole, given)?;
         prove(hunter)?;
         races::try_library_pairs(hunter)?;
         stalls::examine(hunter)?;
         search::detect_whole(hunter)?;
-        search::detect_newest_first(hunter)?;
+        if !is_reused {
+            search::detect_newest_first(hunter)?;
+        }
         prove(hunter)?;
         search::try_candidates(hunter)
     })?;

@@ -240,19 +240,6 @@ pub(super) fn select(hunter: &mut Hunter<'_>, entries: &mut Vec<Entry>) -> Suppr
     bad_end::leave_out_laid(entries, |(finding, _)| finding);
     add_scenarios(hunter, entries);
     hunter.archive.locate(entries);
-    // Two gaps can fail one assertion, whose place makes the fingerprint.
-    let mut gaps = Vec::from_iter(
-        (entries.iter_mut().map(|(finding, _)| finding))
-            .filter(|finding| finding.kind == FindingKind::AtomicityViolation),
-    );
-    while let [first, later @ ..] = gaps.as_mut_slice() {
-        let is_alike = |gap: &&mut &mut Finding| gap.fingerprint == first.fingerprint;
-        later
-            .iter_mut()
-            .filter(is_alike)
-            .for_each(|gap| gap.separate_from(first));
-        gaps.remove(0);
-    }
     let mut seen = HashSet::new();
     entries.retain(|(finding, _)| seen.insert(finding.fingerprint.clone()));
     let is_hazard = |(finding, _): &mut Entry| finding.misuse.as_ref().is_some_and(|misuse| misuse.kind.is_hazard());

@@ -81,7 +81,7 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
         let mut claim = Claim::new(Seen::new(like.about.sighting.clone()));
         claim.about.take_examples();
         (claim.decided, claim.explained) = (Some(State::Proven), Some((failure.proof.hash(), true)));
-        claim.about.failure = Some(failure);
+        (claim.about.failure, claim.about.has_own_gap) = (Some(failure), true);
         hunter.ledger.signs.push(claim);
         publish::announce(hunter, [ClaimId::Sign(hunter.ledger.signs.len() - 1)]);
     }

@@ -101,8 +101,9 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
 /// One more detection run lets woken threads go first, and adds only the pairs that it leaves unordered.
 pub(super) fn detect_newest_first(hunter: &mut Hunter<'_>) -> Flow {
-    let (runner, first) = (&hunter.runner, &hunter.first.summary);
-    if first.end != RunEnd::Passed || runner.baseline.has_one_schedule() || shares_files(hunter) {
+    let first = &hunter.first.summary;
+    let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
+    if first.end != RunEnd::Passed || !has_edges || shares_files(hunter) {
         return Ok(());
     }
     let scope = match first.is_long() && first.is_costly() {

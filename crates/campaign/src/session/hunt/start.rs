@@ -38,6 +38,8 @@ pub(in crate::session) struct InSuite<'a> {
     pub host: Arc<Host>,
     /// The test's first run, if it can be used.
     pub first: Option<Detection>,
+    /// An earlier search still holds, so only that run is examined.
+    pub is_reused: bool,
     /// The end of the total budget. Only that stops the first run and the proofs.
     pub deadline: Option<Instant>,
     /// What its search may cost, if it has a price.
@@ -105,6 +107,7 @@ pub(in crate::session) fn hunt_one(
         options: &options,
     };
     let first = suite.as_mut().and_then(|suite| suite.first.take());
+    let is_reused = suite.as_ref().is_some_and(|suite| suite.is_reused);
     let mut hunter = new_hunter(archive, collector, stage, (given.journal, suite), &no_codes, begun);
     hunter.runner.rules.plan.extension.third.has_harness_thread =
         (first.as_ref()).is_some_and(|first| first.plan.extension.third.has_harness_thread);
@@ -116,7 +119,7 @@ pub(in crate::session) fn hunt_one(
     notes.extend(hunter.runner.stage.isolation.limits().map(Notice::Text));
     notes.extend((!build.debug).then_some(Notice::NoDebugInformation));
     let (hunt, coverage) = match (&options.extent, options.effort) {
-        (Extent::Hunt, Effort::Quick) => recipes::quick(&mut hunter, first),
+        (Extent::Hunt, Effort::Quick) => recipes::quick(&mut hunter, first, is_reused),
         (Extent::Hunt, _) => recipes::hunt(&mut hunter, first),
         (Extent::Beginning, _) => recipes::prove_beginning(&mut hunter, first),
         (Extent::Lead(plan), _) => recipes::follow_lead(&mut hunter, plan),

@@ -27,6 +27,7 @@ pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: D
         suite: Some(InSuite {
             host: common.host.clone(),
             first: Some(probe),
+            is_reused: false,
             deadline: common.time_left.map(|left| Instant::now() + left),
             share: None,
             codes: &codes,

@@ -368,6 +368,7 @@ impl<'a> Runner<'a> {
         let suite = InSuite {
             host: self.host.clone(),
             first: None,
+            is_reused: first.is_reused(),
             deadline: self.budget().deadline(),
             share: (job.has_price && !first.is_reused() && !first.is_generated).then(|| {
                 let granted = first.earlier_share().or(self.shares.get(&job.number).copied());
