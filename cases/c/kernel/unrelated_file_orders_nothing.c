@@ -1,9 +1,11 @@
 //@ expect: real
-// The accesses can never meet, and a look at an unrelated file between them must not count as their order.
+// The accesses can never meet, and the use of unrelated files between them must not count as their order.
+#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static atomic_int ready;
 int value;
@@ -21,6 +23,7 @@ int main(void) {
     pthread_create(&thread, NULL, produce, NULL);
     while (!atomic_load_explicit(&ready, memory_order_relaxed)) sched_yield();
     stat("/usr", &status);
+    sink = write(open("/dev/null", O_WRONLY), "x", 1);
     sink = value; // RACE!(a)
     pthread_join(thread, NULL);
 }

@@ -207,3 +207,12 @@ fn what_is_accepted_hides_no_bug_that_fails_the_same_check() {
         }
     }
 }
+
+#[test]
+fn a_harmless_gap_in_a_run_with_an_accepted_failure_is_no_new_finding() {
+    let place = Place::new("ledger-harmless-gap");
+    place.build("test", include_str!("../../../cases/c/mutex/busy_after_rounds.c"));
+    place.write("known.json", &hunt(&place, &[], &["./test"]).1.to_string());
+    let (status, report) = hunt(&place, &["--baseline", "known.json"], &["./test"]);
+    assert_eq!(status, 0, "{report}");
+}

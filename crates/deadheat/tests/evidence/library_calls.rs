@@ -62,10 +62,10 @@ fn each_order_of_two_writes_to_a_stream_is_one_execution() {
 
 #[test]
 fn a_call_that_is_on_no_list_withholds_the_word_and_is_named() {
-    let (status, hunt) = hunt("unlisted", "mrand48();", &[]);
+    let (status, hunt) = hunt("unlisted", "l64a(id);", &[]);
     let shortfall = hunt["stats"]["executions"]["shortfall"].as_str();
     assert_eq!((status, shortfall), (3, Some("unmodelled")), "{hunt:#}");
-    assert!(hunt["notices"].to_string().contains("`mrand48`"), "{hunt:#}");
+    assert!(hunt["notices"].to_string().contains("`l64a`"), "{hunt:#}");
 }
 
 #[test]

@@ -125,8 +125,17 @@ fn is_for_writing(fd: i32) -> bool {
     unsafe { crate::base::sys::sys!(libc::SYS_fcntl, fd, libc::F_GETFL) as i32 & libc::O_ACCMODE != libc::O_RDONLY }
 }
 
+/// Whether this is a device such as `/dev/null`, through which no thread can tell another anything.
+fn is_memory_device(fd: i32) -> bool {
+    let is_one = |stat: libc::stat| stat.st_mode & libc::S_IFMT == libc::S_IFCHR && libc::major(stat.st_rdev) == 1;
+    clocks::looks_for_unordered() && is_one(status(fd))
+}
+
 /// `t` has tried to receive from this descriptor, with this result of the system call.
 pub fn received(t: &Thread, fd: i32, result: isize) {
+    if is_memory_device(fd) {
+        return;
+    }
     told(t, fd);
     match result {
         _ if !clocks::looks_for_unordered() => {}
@@ -142,6 +151,9 @@ pub fn received(t: &Thread, fd: i32, result: isize) {
 
 /// `t` has tried to send to this descriptor, with this result of the system call.
 pub fn sent(t: &Thread, fd: i32, result: isize) {
+    if is_memory_device(fd) {
+        return;
+    }
     let keys = followed(fd).filter(|_| result >= 0);
     let was_full = keys.is_none_or(|keys| FULL.borrow().contains(&keys.outgoing));
     kernel_order::learn(t, (!was_full).then_some([]));

@@ -66,11 +66,8 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             .flat_map(|claim| &claim.about.failure)
             .flat_map(deciding_steps)
             .any(|step| deciding_steps(&failure).any(|own| own.stack == step.stack));
-        let has_gap = failure
-            .proof
-            .story
-            .as_ref()
-            .is_some_and(|story| story.is_unserialisable());
+        // A second preemption could be the known cause, with the gap as a bystander.
+        let has_gap = (failure.proof.story.iter()).any(|story| story.is_unserialisable() && story.preemptions() == 1);
         let has_end = |claim: &&Claim<Seen>| {
             let end = claim.about.sighting.sign.end();
             claim.about.reported == Reported::Failure && end.is_some_and(|end| end.same_cause(&failure.end()))
