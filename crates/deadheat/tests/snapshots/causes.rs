@@ -35,6 +35,13 @@ fn assert_finding(place: &Place, program: &str) -> String {
 }
 
 fn assert_finding_with(place: &Place, program: &str, seed: &str) -> String {
+    let report = report_of_one_finding(place, program, seed);
+    let finding = report.split("  again: ").next().unwrap();
+    assert_snapshot(&format!("causes/{program}.txt"), &stable(finding, place));
+    report
+}
+
+fn report_of_one_finding(place: &Place, program: &str, seed: &str) -> String {
     let options = [
         "--seed",
         seed,
@@ -48,8 +55,6 @@ fn assert_finding_with(place: &Place, program: &str, seed: &str) -> String {
     ];
     let (status, report) = place.run(&[&["hunt", "-j1"], &options[..], &["--", &format!("./{program}")]].concat());
     assert_eq!((status, report.matches("\n  again: ").count()), (1, 1), "{report}");
-    let finding = report.split("  again: ").next().unwrap();
-    assert_snapshot(&format!("causes/{program}.txt"), &stable(finding, place));
     report
 }
 
@@ -62,7 +67,13 @@ fn a_flaky_test_leads_with_the_check_that_passes_too_early() {
         include_str!("causes/flaky_test.cpp"),
         &GOOGLETEST,
     );
-    let report = assert_finding(&place, "flaky_test");
+    let report = report_of_one_finding(&place, "flaky_test", "1");
+    // The trace, and whether main's lock or its unlock is marked, depend on which schedule fails first.
+    let lead = report.split("  trace, with ").next().unwrap();
+    let lead = Regex::new(r"(?m)(cpp:36):\d+| +(\^ second)")
+        .unwrap()
+        .replace_all(lead, "$1$2");
+    assert_snapshot("causes/flaky_test.txt", &stable(&lead, &place));
     assert!(report.contains(" s: a failing run ("), "{report}");
 }
 

@@ -116,6 +116,25 @@ pub(super) fn link_to_bugs(hunter: &mut Hunter<'_>) {
             hunter.ledger.signs[*index].decided = Some(State::CausedBy(ClaimId::Sign(ends[0].2)));
         }
     }
+    link_unproven_ends(hunter);
+}
+
+/// Links the unproven failures that follow the failed check of an assumption to that. A jump out of a worker need not end the same way twice.
+fn link_unproven_ends(hunter: &mut Hunter<'_>) {
+    let signs = &mut hunter.ledger.signs;
+    let check = |claim: &Claim<Seen>| failed_checks::announced(&claim.about.example()?.run).into_iter().next();
+    for index in 0..signs.len() {
+        let own = (signs[index].state() == State::Unproven)
+            .then(|| check(&signs[index]))
+            .flatten();
+        let is_cause = |claim: &Claim<Seen>| {
+            let is_assumption = claim.about.reported == Reported::Assumption && claim.state() == State::Proven;
+            is_assumption && own.is_some() && check(claim) == own
+        };
+        if let Some(cause) = signs.iter().position(is_cause) {
+            signs[index].decided = Some(State::CausedBy(ClaimId::Sign(cause)));
+        }
+    }
 }
 
 /// Decides the races whose proofs have failed a check after a long stall. A race follows from that assumption if it comes after the
