@@ -168,6 +168,35 @@ pub(super) fn examine_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
             publish::announce(hunter, [ClaimId::Race(index)]);
         }
     }
+    examine_unrepeated_races(hunter)
+}
+
+/// The same for the races whose runs did not repeat, which would fail the test as observed.
+fn examine_unrepeated_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
+    let assumption = hunter.ledger.signs.iter().enumerate().find_map(|(index, claim)| {
+        let failure = claim
+            .about
+            .failure
+            .as_ref()
+            .filter(|_| claim.about.reported == Reported::Assumption)?;
+        failed_checks::has_message(&failure.proof.run).then_some((index, &failure.proof.run))
+    });
+    let (judge, Some((cause, run))) = (hunter.runner.judge(), assumption) else {
+        return Ok(());
+    };
+    let limit = judge.stall_limit(run);
+    for claim in hunter.ledger.races.iter_mut().filter(|claim| claim.is_listed()) {
+        let race = &mut claim.about;
+        if race.case.unrepeated == 0 || race.case.shown.is_some() || race.is_of_first_run || race.precedes_check {
+            continue;
+        }
+        let mut case = Case::new(race.case.targets.clone());
+        judge.prove_in_tries(&mut case, SAMPLE, |plan| judge.limited(&plan, limit))?;
+        race.precedes_check = true;
+        if case.shown.is_none() && case.unrepeated == 0 {
+            claim.decided = Some(State::CausedBy(ClaimId::Sign(cause)));
+        }
+    }
     Ok(())
 }
 
