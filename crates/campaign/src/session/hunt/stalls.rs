@@ -171,7 +171,7 @@ pub(super) fn examine_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     examine_unrepeated_races(hunter)
 }
 
-/// The same for the races whose runs did not repeat, which would fail the test as observed.
+/// The same for the unordered races without a proof, since what follows a jump out of a worker need not repeat.
 fn examine_unrepeated_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let assumption = hunter.ledger.signs.iter().enumerate().find_map(|(index, claim)| {
         let failure = claim
@@ -187,7 +187,8 @@ fn examine_unrepeated_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let limit = judge.stall_limit(run);
     for claim in hunter.ledger.races.iter_mut().filter(|claim| claim.is_listed()) {
         let race = &mut claim.about;
-        if race.case.unrepeated == 0 || race.case.shown.is_some() || race.is_of_first_run || race.precedes_check {
+        let was_unordered = race.case.unrepeated > 0 || race.candidate.precise && race.case.unseen.is_empty();
+        if !was_unordered || race.case.shown.is_some() || race.is_of_first_run || race.precedes_check {
             continue;
         }
         let mut case = Case::new(race.case.targets.clone());
