@@ -5,6 +5,7 @@
 
 pub mod collector;
 mod continuation;
+mod fixed_ids;
 pub mod flaky;
 mod generated;
 pub mod hunt;

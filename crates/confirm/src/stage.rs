@@ -77,6 +77,8 @@ pub struct StageOptions {
     pub interrupted: Arc<AtomicBool>,
     /// What this stage shares with others.
     pub host: Option<Arc<Host>>,
+    /// The [process id](deadheat_wire::own_ids) that controlled runs are told, if it is not their real one.
+    pub fixed_id: Option<u32>,
 }
 
 impl Default for StageOptions {
@@ -90,6 +92,7 @@ impl Default for StageOptions {
             limit: Duration::from_secs(60),
             interrupted: Arc::default(),
             host: None,
+            fixed_id: None,
         }
     }
 }
@@ -421,9 +424,11 @@ impl Stage {
     /// The plan with what was chosen for this program.
     fn given(&self, plan: &Plan) -> Plan {
         let mut plan = plan.clone();
-        if plan.values.is_empty() {
+        let fixed_id = plan.fixed_id().or(self.options.fixed_id);
+        if plan.values.iter().all(deadheat_wire::own_ids::is_id) {
             plan.values.clone_from(&self.program.chosen.values);
         }
+        plan.fix_id(fixed_id);
         if let Some(node) = self.program.python_test().filter(|_| python::selected(&plan.values).is_none()) {
             plan.values.push(python::selection(node));
         }

@@ -232,6 +232,11 @@ impl Planner {
         self.edges().is_none_or(EdgeSearch::has_begun)
     }
 
+    /// Whether the fixed schedules and the tests of edges take part.
+    pub fn has_edge_search(&self) -> bool {
+        self.edges().is_some()
+    }
+
     /// Whether runs are left that test edges for the first time.
     pub fn has_open_edges(&self) -> bool {
         self.edges().is_some_and(EdgeSearch::has_open_edges)

@@ -24,6 +24,8 @@ pub const SHORT_SLICE: u32 = 2;
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
+/// A woken thread does this many operations before the thread that has woken it goes on, in [`Schedule::parallel`].
+const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
@@ -81,9 +83,14 @@ impl Schedule {
         }
     }
 
-    /// The schedule in which new and woken threads go first.
-    pub fn newest_first() -> Schedule {
-        Schedule::of(Base::Newest)
+    /// The schedule that is closest to a native run of a program with this first run: new and woken threads go first, and time
+    /// slices are as short as the number of switches allows.
+    pub fn parallel(first: &RunSummary) -> Schedule {
+        let slice = (first.steps() / MAX_SWITCHES).max(MIN_PARALLEL_SLICE);
+        Schedule {
+            quantum: u32::try_from(slice).ok(),
+            ..Schedule::of(Base::Newest)
+        }
     }
 
     /// The default schedule with this test of the edges between calls of the C library.

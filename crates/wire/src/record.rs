@@ -642,6 +642,8 @@ pub enum Notice {
     ReadsRandomness,
     /// A thread has learnt something from the kernel that a proof may count as an order, and this run has not.
     MayLackKernelOrder,
+    /// The program has asked for its process id or a thread id.
+    ReadsOwnIds,
 }
 
 impl Notice {

@@ -99,7 +99,10 @@ impl<'a> Names<'a> {
         let stuck = deadlock.or(records.hang.as_ref().map(|stuck| (stuck.process, &stuck.threads)));
         let stack = place.map(|place| place.stack).or_else(|| {
             let (process, threads) = stuck?;
-            Some(self.of(&Context::of(records, process)).stack(&threads.last()?.stack, false))
+            Some(
+                self.of(&Context::of(records, process))
+                    .stack(&threads.last()?.stack, false),
+            )
         });
         stack.unwrap_or_default()
     }
@@ -134,7 +137,8 @@ impl<'n> Described<'n> {
     pub(crate) fn access(&mut self, w: &Witness, role: &str, statement: &Statement) -> Access {
         let stack = self.stack(&w.stack, true);
         let own = stack.iter().find(|f| f.line > 0 && !f.of_system());
-        let foreign = statement.line == 0 || statement.file.starts_with("/usr/") || statement.file.contains("/include/python3");
+        let foreign =
+            statement.line == 0 || statement.file.starts_with("/usr/") || statement.file.contains("/include/python3");
         // A place in a library's header, or none at all, says less than the caller's.
         let (file, line, column, function) = match own.filter(|_| foreign) {
             Some(f) => (&f.file, f.line, f.column, &f.function),
@@ -186,7 +190,9 @@ impl<'n> Described<'n> {
         if thread.parent.is_some() && thread.start.is_none() {
             let own = stack.iter().rfind(|f| deadheat_report::call::is_statement(f));
             // The destructor of a thread-local variable runs after that function has returned.
-            thread.start = own.map(|f| f.function.clone()).filter(|function| !function.contains("::~"));
+            thread.start = own
+                .map(|f| f.function.clone())
+                .filter(|function| !function.contains("::~"));
         }
         thread
     }
@@ -195,7 +201,9 @@ impl<'n> Described<'n> {
     pub fn stack(&mut self, stack: &[u64], of_site: bool) -> Vec<Frame> {
         let mut frames: Vec<Frame> = Vec::new();
         for (n, address) in stack.iter().enumerate() {
-            if let Some(callee) = frames.last_mut().filter(|frame| deadheat_report::symbol::unnamed(frame))
+            if let Some(callee) = frames
+                .last_mut()
+                .filter(|frame| deadheat_report::symbol::unnamed(frame))
                 && let Some(name) = self.symbols.imported_callee(*address)
             {
                 callee.function = name;
@@ -244,14 +252,21 @@ impl<'n> Described<'n> {
     /// The descriptor for which the word at this address stands.
     pub(crate) fn descriptor(&mut self, address: u64) -> Option<u64> {
         let table = self.symbols.static_variable(address)?;
-        table.name.starts_with(DESCRIPTORS_NAME).then_some(table.offset / DESCRIPTOR_SIZE)
+        table
+            .name
+            .starts_with(DESCRIPTORS_NAME)
+            .then_some(table.offset / DESCRIPTOR_SIZE)
     }
 
     /// The name of what is at an address in this memory: the variable's, else the address and what it is in.
     pub(crate) fn name(&mut self, address: u64, memory: &Memory) -> Name {
         let variable = match memory {
-            Memory::Static if self.context.labels.get(&address) == Some(&Label::Gil) => return Name::Variable("GIL".into()),
-            Memory::Static if let Some(number) = self.descriptor(address) => return Name::Text(format!("descriptor {number}")),
+            Memory::Static if self.context.labels.get(&address) == Some(&Label::Gil) => {
+                return Name::Variable("GIL".into());
+            }
+            Memory::Static if let Some(number) = self.descriptor(address) => {
+                return Name::Text(format!("descriptor {number}"));
+            }
             Memory::Heap { start, stack, .. } if let Some((name, _)) = self.python_type(stack) => {
                 return Name::Text(python::object_name(name, *start, address));
             }
@@ -306,7 +321,12 @@ impl<'n> Described<'n> {
                     object.name = code.find_map(|code| self.symbols.python_field(*code, name, size, object.offset));
                     object.python_type = Some(name.into());
                 } else {
-                    object.field = self.field((object.size, object.offset), &[(&a.stack, true), (&b.stack, true)], stack, false);
+                    object.field = self.field(
+                        (object.size, object.offset),
+                        &[(&a.stack, true), (&b.stack, true)],
+                        stack,
+                        false,
+                    );
                 }
                 None
             }
@@ -338,7 +358,10 @@ impl<'n> Described<'n> {
                 (object.kind, object.name) = ("descriptor".into(), Some(number.to_string()));
                 return object;
             }
-            Memory::Static => self.symbols.static_variable(address).inspect(|_| object.kind = "global".into()),
+            Memory::Static => self
+                .symbols
+                .static_variable(address)
+                .inspect(|_| object.kind = "global".into()),
         };
         if let Some(variable) = variable {
             object.name = Some(variable.name);
@@ -349,7 +372,13 @@ impl<'n> Described<'n> {
     }
 
     /// The field at an offset in a heap block of a size. Each of its `uses` is a stack, with whether that begins at a site.
-    pub(crate) fn field(&mut self, (size, offset): (u64, u64), uses: &[(&[u64], bool)], allocation: &[u64], is_lock: bool) -> Option<SourceName> {
+    pub(crate) fn field(
+        &mut self,
+        (size, offset): (u64, u64),
+        uses: &[(&[u64], bool)],
+        allocation: &[u64],
+        is_lock: bool,
+    ) -> Option<SourceName> {
         let stacks = Vec::from_iter(uses.iter().map(|(stack, of_site)| self.stack(stack, *of_site)));
         let all = uses.iter().map(|(stack, _)| *stack).chain([allocation]);
         let code = Vec::from_iter(all.flat_map(|stack| stack.iter().take(FIELD_FRAMES)).copied());
@@ -385,7 +414,10 @@ impl<'n> Described<'n> {
             FreedUseKind::Free => "frees the block again",
             FreedUseKind::Resize => "changes the freed block's size",
         };
-        let python_type = freed_use.allocated.as_ref().and_then(|(_, stack)| self.python_type(stack));
+        let python_type = freed_use
+            .allocated
+            .as_ref()
+            .and_then(|(_, stack)| self.python_type(stack));
         let does = python_type.map_or(does.into(), |(name, _)| format!("uses the dead `{name}` object"));
         let mut place = |(thread, stack): &(ThreadId, Vec<u64>), exact| {
             let stack = self.stack(stack, exact);
@@ -397,7 +429,11 @@ impl<'n> Described<'n> {
             does,
             used: place(&(freed_use.thread, freed_use.stack.clone()), exact),
             freed: freed_use.freed.as_ref().map(|at| place(at, false)),
-            allocated: freed_use.allocated.as_ref().filter(|_| python_type.is_none()).map(|at| place(at, false)),
+            allocated: freed_use
+                .allocated
+                .as_ref()
+                .filter(|_| python_type.is_none())
+                .map(|at| place(at, false)),
         }
     }
 
@@ -476,7 +512,9 @@ pub fn notice(notice: &Notice) -> Option<deadheat_report::Notice> {
         Notice::Text(text) => return Some(deadheat_report::Notice::Text(text)),
         Notice::ReadsRandomness => return Some(deadheat_report::Notice::FixedRandomness),
         // A finding or the last line names these.
-        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } | Notice::MayLackKernelOrder => return None,
+        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } | Notice::MayLackKernelOrder | Notice::ReadsOwnIds => {
+            return None;
+        }
     };
     Some(limit.into())
 }

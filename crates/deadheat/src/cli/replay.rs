@@ -199,6 +199,7 @@ fn run(
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         interrupted: interrupted.clone(),
         host: None,
+        fixed_id: None,
     };
     let stage_of = |program, isolate| Stage::new(program, options(isolate)).map_err(|e| Error::Other(e.to_string()));
     let stage = |isolate| stage_of(input.program_as_recorded(), isolate);

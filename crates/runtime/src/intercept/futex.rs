@@ -388,7 +388,8 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
 
 /// The same, called from this frame.
 #[inline(always)]
-pub unsafe fn system_call(frame: Frame, number: usize, [a, b, c, d, e, f]: [usize; 6]) -> isize {
+pub unsafe fn system_call(frame: Frame, number: usize, arguments: [usize; 6]) -> isize {
+    let [a, b, c, d, e, f] = crate::os::own_ids::with_kernel_ids(number as i64, arguments);
     if let Some(t) = me() {
         t.frame.set(frame);
         match number as i64 {
@@ -428,7 +429,9 @@ pub unsafe fn system_call(frame: Frame, number: usize, [a, b, c, d, e, f]: [usiz
                 super::library_calls::enter_kernel(t, number);
             }
         }
-        crate::os::own_ids::system_call(number as i64);
+        if let Some(id) = crate::os::own_ids::system_call(t, number as i64) {
+            return id as isize;
+        }
     } else if crate::os::invocation::is_recorded() {
         crate::os::usage::system_call(number as i64, [a, b, c, d, e, f]);
     }

@@ -52,6 +52,7 @@ interpose! {
         0
     }
     fn sched_getaffinity(t; process: pid_t, size: size_t, mask: *mut u8) -> c_int {
+        let process = crate::os::own_ids::to_kernel(process);
         let result = real!(sched_getaffinity: fn(pid_t, size_t, *mut u8) -> c_int)(process, size, mask);
         if result == 0 {
             tell(process, mask, size);
@@ -66,6 +67,7 @@ interpose! {
         result
     }
     fn sched_setaffinity(t; process: pid_t, size: size_t, mask: *const u8) -> c_int {
+        let process = crate::os::own_ids::to_kernel(process);
         processor::release();
         real!(sched_setaffinity: fn(pid_t, size_t, *const u8) -> c_int)(process, size, mask)
     }

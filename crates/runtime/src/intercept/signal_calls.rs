@@ -4,6 +4,7 @@ use super::{crash_handlers, interpose};
 use super::exits::die_if_killed;
 use crate::base::real::real;
 use crate::base::sys::{c_result, fail, getpid, sys};
+use crate::os::own_ids::to_kernel;
 use crate::detect::{crashes, kernel_edges, observe, outside};
 use crate::os::signals::{self, Handler, bit};
 use crate::os::{clock, ending, timers};
@@ -151,6 +152,7 @@ interpose! {
         to_thread(t, pthread, signal, libc::SI_QUEUE, value as u64)
     }
     fn kill(t; pid: libc::pid_t, signal: c_int) -> c_int {
+        let pid = to_kernel(pid);
         if pid == getpid() {
             die_if_killed(t, signal);
         }
@@ -171,6 +173,7 @@ interpose! {
         0
     }
     fn sigqueue(t; pid: libc::pid_t, signal: c_int, value: *mut c_void) -> c_int {
+        let pid = to_kernel(pid);
         if pid == getpid() && signals::handled(signal) {
             kernel_edges::sends_signal(t, signal);
             signals::post_from_within(signal, libc::SI_QUEUE, value as u64);
@@ -181,6 +184,7 @@ interpose! {
         real!(sigqueue: fn(libc::pid_t, c_int, *mut c_void) -> c_int)(pid, signal, value)
     }
     fn tgkill(t; pid: libc::pid_t, thread: libc::pid_t, signal: c_int) -> c_int {
+        let (pid, thread) = (to_kernel(pid), to_kernel(thread));
         let target = table::threads().find(|o| o.kernel_id.get() == thread);
         match target {
             Some(target) if pid == getpid() && signal > 0 && !signals::synchronous(signal) => {

@@ -3,6 +3,7 @@
 use super::interpose;
 use crate::base::real::real;
 use crate::base::report;
+use crate::os::own_ids;
 use crate::thread::table;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,13 +13,18 @@ use deadheat_wire::record::Record;
 use libc::{c_char, c_int, c_ulong, pid_t, pthread_t, size_t};
 
 interpose! {
-    fn getpid(_t;) -> pid_t {
-        crate::os::own_ids::system_call(libc::SYS_getpid);
-        real!(getpid: fn() -> pid_t)()
+    fn getpid(t;) -> pid_t {
+        own_ids::system_call(t, libc::SYS_getpid).unwrap_or_else(|| real!(getpid: fn() -> pid_t)())
     }
-    fn gettid(_t;) -> pid_t {
-        crate::os::own_ids::system_call(libc::SYS_gettid);
-        real!(gettid: fn() -> pid_t)()
+    fn gettid(t;) -> pid_t {
+        own_ids::system_call(t, libc::SYS_gettid).unwrap_or_else(|| real!(gettid: fn() -> pid_t)())
+    }
+    fn getpriority(_t; which: c_int, who: pid_t) -> c_int {
+        real!(getpriority: fn(c_int, pid_t) -> c_int)(which, own_ids::to_kernel(who))
+    }
+    fn setpriority(t; which: c_int, who: pid_t, priority: c_int) -> c_int {
+        super::library_calls::enter_kernel(t, libc::SYS_setpriority);
+        real!(setpriority: fn(c_int, pid_t, c_int) -> c_int)(which, own_ids::to_kernel(who), priority)
     }
     fn unshare(_t; flags: c_int) -> c_int {
         if flags & libc::CLONE_FILES != 0 {

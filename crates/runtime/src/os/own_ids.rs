@@ -1,10 +1,18 @@
-//! Whether the program has read its process or thread id, which change when a run is forked from a checkpoint.
+//! The program's process and thread ids: whether it has read them, since they change when a run is forked from a checkpoint, and
+//! those that [a plan fixes](deadheat_wire::own_ids).
 
-use crate::base::settings;
+use crate::base::held::Shared;
 use crate::base::sys::{exit_group, gettid, sys};
+use crate::base::{report, settings};
+use crate::os::family;
+use crate::thread::{Thread, table};
+use core::cell::Cell;
 use core::ffi::c_long;
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicI32};
+use deadheat_model::ThreadId;
+use deadheat_wire::plan::ProcessName;
+use deadheat_wire::record::{Notice, Record};
 
 /// Whether the program asked for its process id, and for its thread id.
 pub static KNOWS_PROCESS_ID: AtomicBool = AtomicBool::new(false);
@@ -13,13 +21,57 @@ pub static KNOWS_THREAD_ID: AtomicBool = AtomicBool::new(false);
 /// In a fork whose start-up asked for its thread id: the server's id. Otherwise 0.
 pub static STALE_ID: AtomicI32 = AtomicI32::new(0);
 
-/// The program makes this system call.
-pub fn system_call(number: c_long) {
-    let knows = match number {
-        libc::SYS_getpid => &KNOWS_PROCESS_ID,
-        libc::SYS_gettid => &KNOWS_THREAD_ID,
-        _ => return,
+fn fixed() -> Option<i32> {
+    let id = settings::plan()?.fixed_id()?;
+    (family::name() == ProcessName::FIRST).then_some(id as i32)
+}
+
+/// The id by which the program knows its process.
+pub fn shown_process() -> i32 {
+    fixed().unwrap_or_else(crate::base::sys::getpid)
+}
+
+/// The kernel's id of a process or thread that the program names.
+pub fn to_kernel(id: i32) -> i32 {
+    match fixed().and_then(|fixed| u32::try_from(id.checked_sub(fixed)?).ok()) {
+        None => id,
+        Some(0) => crate::base::sys::getpid(),
+        Some(number) => table::thread(ThreadId(number)).map_or(id, |thread| thread.kernel_id.get()),
+    }
+}
+
+/// The arguments of a system call, with the kernel's ids in place of fixed ones.
+pub fn with_kernel_ids(number: c_long, mut arguments: [usize; 6]) -> [usize; 6] {
+    use libc::*;
+    #[allow(non_upper_case_globals)]
+    let ids = match number {
+        SYS_tgkill | SYS_rt_tgsigqueueinfo => 0..2,
+        SYS_getpriority | SYS_setpriority | SYS_ioprio_get | SYS_ioprio_set => 1..2,
+        SYS_kill | SYS_tkill | SYS_rt_sigqueueinfo | SYS_pidfd_open | SYS_prlimit64 | SYS_getpgid | SYS_getsid => 0..1,
+        SYS_sched_setparam..=SYS_sched_getscheduler | SYS_sched_setattr | SYS_sched_getattr => 0..1,
+        SYS_sched_setaffinity | SYS_sched_getaffinity | SYS_process_vm_readv => 0..1,
+        _ => return arguments,
     };
+    for id in &mut arguments[ids] {
+        *id = to_kernel(*id as i32) as usize;
+    }
+    arguments
+}
+
+/// `t` makes this system call. Returns its result if that is a fixed id.
+pub fn system_call(t: &Thread, number: c_long) -> Option<i32> {
+    static IS_NOTED: Shared<Cell<bool>> = Shared::cell(false);
+    let (knows, offset) = match number {
+        libc::SYS_getpid => (&KNOWS_PROCESS_ID, 0),
+        libc::SYS_gettid => (&KNOWS_THREAD_ID, t.id.0 as i32),
+        _ => return None,
+    };
+    if let Some(id) = fixed() {
+        return Some(id + offset);
+    }
+    if !IS_NOTED.replace(true) {
+        report::write(&Record::Notice(Notice::ReadsOwnIds));
+    }
     knows.store(true, Relaxed);
     let server = STALE_ID.load(Relaxed);
     if server != 0 && (number == libc::SYS_getpid || gettid() == crate::base::sys::getpid()) {
@@ -27,4 +79,5 @@ pub fn system_call(number: c_long) {
         unsafe { sys!(libc::SYS_kill, server, libc::SIGKILL) };
         exit_group(settings::REFUSED);
     }
+    None
 }

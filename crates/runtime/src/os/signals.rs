@@ -267,7 +267,11 @@ fn sent(to: Option<ThreadId>, signal: i32, code: i32, value: u64) -> Sent {
     // SAFETY: the call takes nothing and cannot fail.
     let user = unsafe { sys!(libc::SYS_getuid) } as u64;
     let mut info = [0; 16];
-    (info[1], info[2], info[3]) = (u64::from(code as u32), getpid() as u64 | user << 32, value);
+    (info[1], info[2], info[3]) = (
+        u64::from(code as u32),
+        super::own_ids::shown_process() as u64 | user << 32,
+        value,
+    );
     Sent { to, signal, info }
 }
 
@@ -402,8 +406,7 @@ pub fn install(signal: i32, new: Handler) -> i32 {
 pub fn set_mask(t: &Thread, mask: u64) -> u64 {
     let old = t.mask.get();
     let mask = mask & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP));
-    if mask != old {
-    }
+    if mask != old {}
     t.mask.set(mask);
     let mask = kernel_mask(mask);
     // SAFETY: eight bytes of mask.

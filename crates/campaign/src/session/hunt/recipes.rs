@@ -37,6 +37,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
         prove(hunter)?;
         races::try_library_pairs(hunter)?;
         search::search(hunter)?;
+        search::ensure_parallel_run(hunter)?;
         hunter.as_proof(same_end::examine)
     })?;
     let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
@@ -54,7 +55,7 @@ pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused
         stalls::examine(hunter)?;
         search::detect_whole(hunter)?;
         if !is_reused {
-            search::detect_newest_first(hunter)?;
+            search::detect_in_parallel(hunter)?;
         }
         prove(hunter)?;
         search::try_candidates(hunter)

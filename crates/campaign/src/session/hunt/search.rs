@@ -100,27 +100,34 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
 /// One more detection run lets woken threads go first, and adds only the pairs that it leaves unordered.
-pub(super) fn detect_newest_first(hunter: &mut Hunter<'_>) -> Flow {
+pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let first = &hunter.first.summary;
     let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
     if first.end != RunEnd::Passed || !has_edges || shares_files(hunter) {
         return Ok(());
     }
-    let scope = match first.is_long() && first.is_costly() {
-        true => Scope::Beginning,
-        false => Scope::Whole,
-    };
+    let schedule = Schedule::parallel(first);
     hunter.go_on(false, "detecting")?;
     let (runner, begun) = (&hunter.runner, Instant::now());
-    let plan = Schedule::newest_first().apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
+    let plan = schedule.apply(&hunter.phase.plan(&runner.rules.plan));
     let limit = runner.leave_reserve();
     let mut detection = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &Examined::default())?;
     drop(limit);
     (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
     intake::detection(hunter, detection)?;
-    hunter.searches.scope = scope;
+    hunter.searches.scope = Scope::Whole;
     hunter.times.detecting += begun.elapsed();
     Ok(())
+}
+
+/// Makes that run for a test whose search has not had the like, so that no price lets it pass what the quick effort fails.
+pub(super) fn ensure_parallel_run(hunter: &mut Hunter<'_>) -> Flow {
+    let planner = &hunter.searches.planner;
+    let has_had_like = planner.has_begun() && planner.has_edge_search() && !hunter.first.summary.is_long();
+    if !has_had_like {
+        detect_in_parallel(hunter)?;
+    }
+    prove(hunter)
 }
 
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.
