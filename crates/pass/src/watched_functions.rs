@@ -25,7 +25,8 @@ pub fn is_defined(function: Value) -> bool {
 
 /// Whether the function takes the place of one of the runtime's, which are weak: what it orders is unseen then.
 pub fn stands_before_runtime(function: Value) -> bool {
-    const FAMILIES: [&str; 6] = ["pthread_", "sem_", "mtx_", "cnd_", "thrd_", "call_once"];
+    // A program's own functions of C11, such as TinyCThread's, are built from these and need no exception.
+    const FAMILIES: [&str; 2] = ["pthread_", "sem_"];
     const EXPORTS: &str = include_str!("../../runtime/exports.txt");
     let local = llvm!(matches!(
         LLVMGetLinkage(function),

@@ -109,18 +109,41 @@ fn quick_fails_the_races_that_thread_sanitizer_reports_and_no_correct_program() 
     assert!(0 < racy && racy < total);
 }
 
+fn assert_race(place: &Place, variable: &str, evidence: &str) {
+    let (status, output) = place.run(&["hunt", "--quiet", "--effort", "quick", "--", "./program"]);
+    let title = format!("F1 {evidence} data race on global `{variable}`");
+    assert!(status == 1 && output.contains(&title), "{output}");
+}
+
 #[test]
-fn quick_fails_a_race_that_the_default_schedule_orders_or_that_does_not_repeat() {
-    let place = Place::new("differential-fixed");
+fn quick_proves_a_race_that_the_default_schedule_orders() {
     for (source, variable) in [
-        (include_str!("late_write.c"), "`limit`"),
-        (include_str!("seeded_by_id.c"), "`total`"),
+        (include_str!("late_write.c"), "limit"),
+        (include_str!("lazy_start.c"), "is_filled"),
     ] {
+        let place = Place::new("differential-ordered");
         place.build("program", source);
-        let (status, output) = place.run(&["hunt", "--quiet", "--effort", "quick", "--", "./program"]);
-        assert!(
-            status == 1 && output.contains(&format!("data race on global {variable}")),
-            "{output}"
-        );
+        assert_race(&place, variable, "real");
     }
+}
+
+#[test]
+fn a_race_in_a_program_that_seeds_from_its_id_is_proven_and_replays() {
+    let place = Place::new("differential-id");
+    place.build("program", include_str!("seeded_by_id.c"));
+    assert_race(&place, "total", "real");
+    let (status, output) = place.run(&["replay", "F1"]);
+    assert!(status == 0 && output.contains("repeated exactly"), "{output}");
+}
+
+#[test]
+fn a_race_whose_runs_cannot_repeat_fails_as_observed() {
+    let place = Place::new("differential-observed");
+    // The runtime does not fix the id in `/proc`.
+    let real_id = r#"char name[16] = ""; readlink("/proc/self", name, 15); unsigned seed = atoi(name);"#;
+    place.build(
+        "program",
+        &include_str!("seeded_by_id.c").replace("unsigned seed = getpid();", real_id),
+    );
+    assert_race(&place, "total", "suspected");
 }

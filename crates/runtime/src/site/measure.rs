@@ -56,8 +56,8 @@ pub unsafe fn ranges(number: u32, pointer: u64, operand: u64, found: Found<'_>) 
         let length = match measure {
             Measure::Compared => text::compared(pointer, other, compared, |byte| byte),
             Measure::ComparedIgnoringCase => text::compared(pointer, other, compared, |byte| byte.to_ascii_lowercase()),
-            Measure::UntilByte => text::until(pointer, limit, |own| own == byte),
-            Measure::StringUntilByte => text::until(pointer, limit, |own| own == byte || own == 0),
+            Measure::UntilByte => text::until_either(pointer, limit, [byte; 2]),
+            Measure::StringUntilByte => text::until_either(pointer, limit, [byte, 0]),
             Measure::Span => text::span(pointer, operand, true) + 1,
             Measure::ComplementSpan => text::span(pointer, operand, false) + 1,
             Measure::TokenEnd => {

@@ -8,6 +8,7 @@ use crate::budget::reserve;
 use crate::predict::detection::{Detection, Examined, Passes};
 use deadheat_confirm::Account;
 use deadheat_confirm::baseline::FIFO_RUNS;
+use deadheat_confirm::limits::RUNAWAY_FACTOR;
 use deadheat_planner::ablation::Rule;
 use deadheat_planner::{Allowance, Batch, Choice, Cost, Item, Planner, Reach, RunEnd, RunSummary, Schedule, Scope};
 use std::time::Instant;
@@ -107,12 +108,22 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
         return Ok(());
     }
     let schedule = Schedule::parallel(first);
-    hunter.go_on(false, "detecting")?;
+    hunter.go_on(true, "detecting")?;
     let (runner, begun) = (&hunter.runner, Instant::now());
     let plan = schedule.apply(&hunter.phase.plan(&runner.rules.plan));
+    // The conflicts that earlier runs have flagged are candidates already.
+    let mut examined = Examined::default();
+    examined.add(&Vec::from_iter(hunter.searches.flagged.iter().copied()));
+    // The limit follows from the first run, and a run that lists pairs can be much slower.
+    let usual = runner.stage.limit();
+    runner
+        .stage
+        .set_limit(hunter.options.limit.unwrap_or(usual * RUNAWAY_FACTOR));
     let limit = runner.leave_reserve();
-    let mut detection = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &Examined::default())?;
+    let made = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &examined);
     drop(limit);
+    runner.stage.set_limit(usual);
+    let mut detection = made?;
     (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
     intake::detection(hunter, detection)?;
     hunter.searches.scope = Scope::Whole;

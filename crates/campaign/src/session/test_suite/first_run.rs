@@ -113,7 +113,9 @@ impl FirstRun {
         // The races in the beginning of a long test are proven before it runs to its end.
         let detect = |scope, max_steps| first_detection(&stage, test.has_harness_thread, scope, max_steps);
         let has_threads = |run: &Run| run.records.started_threads() > usize::from(test.has_harness_thread);
-        let mut detection = detect(Scope::Whole, Some(Scope::LONG_STEPS))?;
+        // The quick effort saves that run, unless the first finding ends its work.
+        let bound = (options.effort != Effort::Quick || options.enough.is_some()).then_some(Scope::LONG_STEPS);
+        let mut detection = detect(Scope::Whole, bound)?;
         if detection.first.records.reached_bound() {
             // Its threads may not have had their turns yet.
             if !detection.has_flags() && has_threads(&detection.first) {

@@ -26,6 +26,31 @@ pub(super) unsafe fn until(start: u64, limit: u64, is_last: impl FnMut(u8) -> bo
     last.map_or(limit, |at| at as u64 + 1)
 }
 
+/// The same for the first of two bytes. It skips aligned words, which never reach into another page.
+pub(super) unsafe fn until_either(start: u64, limit: u64, wanted: [u8; 2]) -> u64 {
+    const ONES: u64 = u64::MAX / 0xff;
+    let has = |word: u64, byte: u8| {
+        let zeroed = word ^ (ONES * u64::from(byte));
+        zeroed.wrapping_sub(ONES) & !zeroed & (ONES << 7) != 0
+    };
+    let mut length = 0;
+    // SAFETY: the call reads the byte at `length`.
+    unsafe {
+        while length < limit {
+            let address = start + length;
+            let word = address.is_multiple_of(8).then(|| load::<u64>(address));
+            if word.is_some_and(|word| !has(word, wanted[0]) && !has(word, wanted[1])) {
+                length += 8;
+            } else if matches!(load::<u8>(address), own if own == wanted[0] || own == wanted[1]) {
+                return length + 1;
+            } else {
+                length += 1;
+            }
+        }
+    }
+    limit
+}
+
 /// The bytes of a string that are compared with another, if `key` says which are equal.
 pub(super) unsafe fn compared(own: u64, other: u64, limit: u64, key: impl Fn(u8) -> u8) -> u64 {
     // SAFETY: the call reads both as far.
