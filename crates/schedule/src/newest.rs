@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use deadheat_model::{Operation, ThreadId};
 
 /// The questions of a run that look for woken threads. Each needs a list of all threads, and may cost a switch.
-const EAGER_QUESTIONS: u32 = 1 << 18;
+const EAGER_QUESTIONS: u32 = 1 << 15;
 
 /// Prefers the threads that [`Fifo`] runs last.
 #[derive(Clone, Debug)]
