@@ -82,6 +82,11 @@ const LINT_PACKAGES: &[Package] = &[
         purpose: "checks the Python that runs in gdb",
     },
     Package {
+        name: "libc++-22-dev",
+        shows: "/usr/lib/llvm-22/lib/libc++.so",
+        purpose: "the cases and tests with libc++",
+    },
+    Package {
         name: "python3-typeshed",
         shows: "/usr/lib/python3/dist-packages/gdb-stubs",
         purpose: "the types of gdb's Python API, for mypy",
@@ -104,14 +109,6 @@ const FULL_PACKAGES: &[Package] = &[
 
 /// What some cases need, each with a part of their names.
 const CASE_PACKAGES: &[(&str, Package)] = &[
-    (
-        "_libcxx.",
-        Package {
-            name: "libc++-22-dev",
-            shows: "/usr/lib/llvm-22/lib/libc++.so",
-            purpose: "the cases and tests with libc++",
-        },
-    ),
     (
         "/cli11.",
         Package {

@@ -143,8 +143,6 @@ pub struct Options {
     pub may_fail: bool,
     /// The request for the one scenario that the hunt is of.
     pub scenario: Option<deadheat_wire::scenario::Values>,
-    /// See [`StageOptions::fixed_id`].
-    pub fixed_id: Option<u32>,
     /// What the search of a hunt outside a suite may cost. It is then hunted like a test.
     pub share: Option<deadheat_planner::Cost>,
     /// What is stored with the findings, beside the options above.
@@ -176,8 +174,7 @@ impl PreviousRun {
         PreviousRun {
             threads: run.records.started_threads(),
             harness_threads,
-            only_describes: !run.records.generated.messages.is_empty()
-                && run.records.started_threads() <= harness_threads,
+            only_describes: !run.records.generated.messages.is_empty() && run.records.started_threads() <= harness_threads,
             passed: Outcome::of(run) == Outcome::Exit(0) && !run.records.reached_bound(),
             shared_file: run.records.shared_file.clone(),
             helpers: stage.first_helpers(),
@@ -204,13 +201,7 @@ impl Options {
             self.seed,
             self.switch,
         );
-        let search = (
-            search,
-            self.max_spurious,
-            self.requires_exhaustive,
-            self.shard,
-            ablated(),
-        );
+        let search = (search, self.max_spurious, self.requires_exhaustive, self.shard, ablated());
         let running = (self.isolate, self.follow, &self.oracle, &self.functions);
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();
@@ -243,7 +234,6 @@ impl Options {
             limit: self.limit.unwrap_or(usual_limit),
             interrupted: self.interrupted.clone(),
             host: None,
-            fixed_id: self.fixed_id,
         }
     }
 

@@ -5,7 +5,6 @@
 
 pub mod collector;
 mod continuation;
-mod fixed_ids;
 pub mod flaky;
 mod generated;
 pub mod hunt;

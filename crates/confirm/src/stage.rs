@@ -10,6 +10,7 @@ mod executor;
 mod host;
 pub mod in_place;
 mod judging;
+mod own_ids;
 mod place;
 mod residue;
 mod scenarios;
@@ -77,8 +78,6 @@ pub struct StageOptions {
     pub interrupted: Arc<AtomicBool>,
     /// What this stage shares with others.
     pub host: Option<Arc<Host>>,
-    /// The [process id](deadheat_wire::own_ids) that controlled runs are told, if it is not their real one.
-    pub fixed_id: Option<u32>,
 }
 
 impl Default for StageOptions {
@@ -92,7 +91,6 @@ impl Default for StageOptions {
             limit: Duration::from_secs(60),
             interrupted: Arc::default(),
             host: None,
-            fixed_id: None,
         }
     }
 }
@@ -121,6 +119,7 @@ pub struct Stage {
     expected: OnceLock<(End, Output)>,
     /// The duration of the longest run that ended by itself.
     longest_micros: AtomicU64,
+    own_ids: own_ids::OwnIds,
     shared_files: SharedFiles,
     stdin: Input,
     /// No other stage of this process has this number.
@@ -195,6 +194,7 @@ impl Stage {
         (host, serving, modules): Shared,
     ) -> Result<Stage, StageError> {
         let scratch = host.scratch().map_err(StageError::Scratch)?;
+        let own_ids = own_ids::OwnIds::new(options.client.is_some() || program.is_python());
         Ok(Stage {
             stdin: scratch.input(&program.stdin).map_err(StageError::Scratch)?,
             harness: Harness::of(&program.environment),
@@ -209,6 +209,7 @@ impl Stage {
             ordinary_ends: OrdinaryEnds::default(),
             expected: OnceLock::new(),
             longest_micros: AtomicU64::new(0),
+            own_ids,
             shared_files: SharedFiles::default(),
             number: STAGES.fetch_add(1, Ordering::Relaxed),
             shape: OnceLock::new(),
@@ -360,6 +361,10 @@ impl Stage {
     }
 
     fn controlled(&self, given: &Plan, begin: Begin) -> Result<Run, RunError> {
+        self.own_ids.run(given, |given| self.controlled_once(given, begin))
+    }
+
+    fn controlled_once(&self, given: &Plan, begin: Begin) -> Result<Run, RunError> {
         let mut run = match self.after_start_up(given, begin)? {
             Some(run) => {
                 self.runs.fetch_add(1, Ordering::Relaxed);
@@ -424,17 +429,15 @@ impl Stage {
     /// The plan with what was chosen for this program.
     fn given(&self, plan: &Plan) -> Plan {
         let mut plan = plan.clone();
-        let fixed_id = plan.fixed_id().or(self.options.fixed_id);
-        if plan.values.iter().all(deadheat_wire::own_ids::is_id) {
+        if plan.values.is_empty() {
             plan.values.clone_from(&self.program.chosen.values);
         }
-        plan.fix_id(fixed_id);
         if let Some(node) = self.program.python_test().filter(|_| python::selected(&plan.values).is_none()) {
             plan.values.push(python::selection(node));
         }
         plan.follow &= self.options.follow;
         plan.extension.third.hashes_written_files = self.harness.as_ref().is_some_and(|harness| harness.are_files_read);
-        plan
+        self.own_ids.apply(plan)
     }
 
     fn start(&self, plan: Option<&Plan>) -> Result<Run, RunError> {

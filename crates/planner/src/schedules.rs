@@ -24,7 +24,7 @@ pub const SHORT_SLICE: u32 = 2;
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
-/// A woken thread does this many operations before the thread that has woken it goes on, in [`Schedule::parallel`].
+/// A woken thread does this many operations before the thread that has woken it goes on, in [`Schedule::woken_first`].
 const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
@@ -83,13 +83,21 @@ impl Schedule {
         }
     }
 
-    /// The schedule that is closest to a native run of a program with this first run: new and woken threads go first, and time
-    /// slices are as short as the number of switches allows.
-    pub fn parallel(first: &RunSummary) -> Schedule {
+    /// The schedule in which new and woken threads go first. Its time slices are as short as the number of switches allows in a program
+    /// with this first run.
+    pub fn woken_first(first: &RunSummary) -> Schedule {
         let slice = (first.steps() / MAX_SWITCHES).max(MIN_PARALLEL_SLICE);
         Schedule {
             quantum: u32::try_from(slice).ok(),
             ..Schedule::of(Base::Newest)
+        }
+    }
+
+    /// The schedule in which threads take turns at every operation, so that their work overlaps.
+    pub fn lock_step() -> Schedule {
+        Schedule {
+            quantum: Some(1),
+            ..Schedule::of(Base::Fifo)
         }
     }
 

@@ -135,6 +135,7 @@ impl Observer for Runtime {
     fn libraries_loaded(images: &[Image], opened: u64) {
         self_check::self_check(images);
         crate::detect::kernel_order::note_imports(images);
+        crate::os::own_ids::note_imports(images);
         self_check::libraries(images);
         crate::intercept::library_hooks::attach(images, Some(opened));
     }

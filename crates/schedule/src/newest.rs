@@ -1,6 +1,6 @@
 //! `newest` is the mirror image of [`Fifo`], and deterministic too. A thread that is created or woken runs before the next operation of
 //! the thread that has done that, and the newest thread runs whenever the running one waits or ends. Threads that are created in a row
-//! therefore begin in reverse order. Those that can run from the same moment on take turns at each lock, as they would on several cores.
+//! therefore begin in reverse order. Threads take turns before each lock, so that their work outside locks overlaps as on several cores.
 
 use crate::{Answer, Cause, Fifo, Policy, Question};
 use alloc::vec::Vec;
@@ -15,8 +15,6 @@ pub struct Newest {
     pub(crate) turns: Fifo,
     /// The threads that could run at the last switch or operation, ascending.
     runnable: Vec<ThreadId>,
-    /// The last threads that have become runnable together, ascending.
-    team: Vec<ThreadId>,
     questions: u32,
 }
 
@@ -27,7 +25,6 @@ impl Newest {
         Newest {
             turns: Fifo::new(quantum),
             runnable: Vec::new(),
-            team: Vec::new(),
             questions: 0,
         }
     }
@@ -48,14 +45,10 @@ impl Policy for Newest {
         let others = || q.enabled.iter().filter(|e| !e.timeout && e.thread != q.running).map(|e| e.thread);
         let (own, mut woken) = (q.entry(q.running), None);
         if self.is_eager() && (q.cause != Cause::Point || own.is_some_and(|e| self.preempts_before(&e.next))) {
-            let new = Vec::from_iter(others().filter(|thread| self.runnable.binary_search(thread).is_err()));
-            let is_in_team = |thread: ThreadId| self.team.binary_search(&thread).is_ok();
-            let takes_turns = is_in_team(q.running) && own.is_some_and(|e| matches!(e.next, Operation::Acquire(..)));
-            let mate = || q.oldest(|e| takes_turns && !e.timeout && e.thread != q.running && is_in_team(e.thread));
-            woken = new.last().copied().or_else(mate);
-            if new.len() > 1 {
-                self.team = new;
-            }
+            let takes_turns = own.is_some_and(|e| matches!(e.next, Operation::Acquire(..)));
+            let oldest = || q.oldest(|e| takes_turns && !e.timeout && e.thread != q.running);
+            let new = others().filter(|thread| self.runnable.binary_search(thread).is_err());
+            woken = new.max().or_else(oldest);
             self.runnable.clear();
             self.runnable.extend(q.enabled.iter().filter(|e| !e.timeout).map(|e| e.thread));
             self.questions += 1;
@@ -112,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_that_start_together_take_turns_at_locks_before_their_creator_goes_on() {
+    fn threads_take_turns_before_locks() {
         let object = deadheat_model::ObjectId { address: 8, generation: 0 };
         let entry = |thread: u32| Enabled {
             place: 0,
@@ -132,7 +125,7 @@ mod tests {
             running = policy.choose(&question).run;
             running.0
         });
-        assert_eq!(turns, [2, 1, 2, 1]);
+        assert_eq!(turns, [2, 0, 1, 0]);
     }
 
     #[test]

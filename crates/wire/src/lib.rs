@@ -3,7 +3,7 @@
 //! - [`object`]: what the pass writes into object files, the runtime patches by and the tool reads;
 //! - [`measure`], [`format`]: how the runtime finds the bytes that a library call accesses;
 //! - [`plan`]: what the tool tells the runtime of one run;
-//! - [`own_ids`]: the process and thread ids that a plan can fix;
+//! - [`own_ids`]: the process and thread ids that a program is told;
 //! - [`extension`]: the settings that plans gained after the first release;
 //! - [`record`]: what the runtime tells the tool;
 //! - [`released`]: plans and records in the layouts of earlier releases, for replay;

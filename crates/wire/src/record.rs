@@ -642,8 +642,10 @@ pub enum Notice {
     ReadsRandomness,
     /// A thread has learnt something from the kernel that a proof may count as an order, and this run has not.
     MayLackKernelOrder,
-    /// The program has asked for its process id or a thread id.
+    /// The program has been told a [fixed id](crate::own_ids).
     ReadsOwnIds,
+    /// It is about to use that where the runtime cannot translate it, so the run ends.
+    NeedsRealIds,
 }
 
 impl Notice {

@@ -156,8 +156,8 @@ pub mod source {
     pub const NO_HARNESS_THREAD: u8 = 65;
     /// The node id of a pytest test; see [`crate::python::selection`].
     pub const PYTHON_TEST: u8 = 66;
-    /// No bytes; the low bits are the program's [process id](crate::own_ids).
-    pub const OWN_IDS: u8 = 67;
+    /// No bytes; the program gets its [real ids](crate::own_ids).
+    pub const REAL_IDS: u8 = 67;
 
     /// A source's number.
     pub const fn number(kind: u8, low: u32) -> u32 {

@@ -512,7 +512,11 @@ pub fn notice(notice: &Notice) -> Option<deadheat_report::Notice> {
         Notice::Text(text) => return Some(deadheat_report::Notice::Text(text)),
         Notice::ReadsRandomness => return Some(deadheat_report::Notice::FixedRandomness),
         // A finding or the last line names these.
-        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } | Notice::MayLackKernelOrder | Notice::ReadsOwnIds => {
+        Notice::EnteredUnseen(_)
+        | Notice::OrderUnknown { .. }
+        | Notice::MayLackKernelOrder
+        | Notice::ReadsOwnIds
+        | Notice::NeedsRealIds => {
             return None;
         }
     };

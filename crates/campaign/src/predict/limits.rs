@@ -103,16 +103,6 @@ impl Limits {
         self.notices.contains(&Notice::MayLackKernelOrder)
     }
 
-    /// Whether the program has asked for its ids.
-    pub fn reads_own_ids(&self) -> bool {
-        self.notices.contains(&Notice::ReadsOwnIds)
-    }
-
-    /// Whether the detection runs under one schedule have differed.
-    pub fn has_unrepeated_detection(&self) -> bool {
-        self.others.contains(&Limit::DetectionNotRepeated)
-    }
-
     /// The calls and files after which a run could not prove unordered races or read stale values.
     pub fn unknown_order(&self) -> Vec<String> {
         let place = |notice: &Notice| match notice {

@@ -11,7 +11,7 @@ mod omissions;
 mod searcher;
 
 use super::collector::Collector;
-use super::hunt::{Given, Searched};
+use super::hunt::{Given, Searched, hunt_one};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
 use deadheat_planner::Effort;
@@ -42,8 +42,7 @@ pub(super) fn hunt(
         effort: Effort::Normal,
         ..options.clone()
     });
-    let (mut hunt, mut searched) =
-        super::fixed_ids::hunt(&program, outer.as_ref().unwrap_or(options), collector, given)?;
+    let (mut hunt, mut searched) = hunt_one(program.clone(), outer.as_ref().unwrap_or(options), collector, given)?;
     if outer.is_some() {
         hunt.report.stats.effort = Some(completeness::Effort::Thorough);
     }

@@ -344,7 +344,6 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         first_scenario: None,
         may_fail: false,
         scenario: None,
-        fixed_id: None,
         share: None,
         command_line: (runs.command_line.clone()).unwrap_or_else(|| super::config::command_line(runs)),
         test: None,

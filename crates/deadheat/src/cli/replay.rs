@@ -39,8 +39,8 @@ pub enum Error {
     #[error("{0} was not shown yet, so there is no execution to repeat; `deadheat confirm {0} -- PROGRAM` tries it")]
     Suspected(String),
     #[error(
-        "{0} was observed in a test command's real run, which cannot be repeated. To check a fix, run that command again; to \
-         prove the race, give the program a client: deadheat hunt --with CLIENT -- PROGRAM"
+        "{0} was observed in a run that cannot be repeated. To check a fix, run the command that found it again. If the program \
+         is a server, a client lets deadheat prove the race: deadheat hunt --with CLIENT -- PROGRAM"
     )]
     Observed(String),
     #[error("the warnings of a scan have no run to repeat; `deadheat hunt --scan -- PROGRAM` tries to prove them")]
@@ -199,7 +199,6 @@ fn run(
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         interrupted: interrupted.clone(),
         host: None,
-        fixed_id: None,
     };
     let stage_of = |program, isolate| Stage::new(program, options(isolate)).map_err(|e| Error::Other(e.to_string()));
     let stage = |isolate| stage_of(input.program_as_recorded(), isolate);

@@ -75,7 +75,6 @@ pub fn select(select: Select) -> ExitCode {
         command_line: Default::default(),
         test: None,
         scenario: None,
-        fixed_id: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {
         Ok(list) => list,

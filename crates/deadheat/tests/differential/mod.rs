@@ -119,7 +119,8 @@ fn assert_race(place: &Place, variable: &str, evidence: &str) {
 fn quick_proves_a_race_that_the_default_schedule_orders() {
     for (source, variable) in [
         (include_str!("late_write.c"), "limit"),
-        (include_str!("lazy_start.c"), "is_filled"),
+        (include_str!("pool_tasks.c"), "total"),
+        (include_str!("busy_lock.c"), "dropped"),
     ] {
         let place = Place::new("differential-ordered");
         place.build("program", source);
@@ -139,11 +140,31 @@ fn a_race_in_a_program_that_seeds_from_its_id_is_proven_and_replays() {
 #[test]
 fn a_race_whose_runs_cannot_repeat_fails_as_observed() {
     let place = Place::new("differential-observed");
-    // The runtime does not fix the id in `/proc`.
+    // A program that looks at its id in `/proc` gets the real one.
     let real_id = r#"char name[16] = ""; readlink("/proc/self", name, 15); unsigned seed = atoi(name);"#;
     place.build(
         "program",
         &include_str!("seeded_by_id.c").replace("unsigned seed = getpid();", real_id),
     );
     assert_race(&place, "total", "suspected");
+}
+
+#[test]
+fn a_program_that_passes_its_id_on_gets_the_real_one() {
+    let uses = [
+        r#"char path[32]; sprintf(path, "/proc/%d/task/%d", id, gettid()); return access(path, F_OK);"#,
+        r#"char command[32]; sprintf(command, "kill -0 %d", id); return system(command);"#,
+        "struct ucred peer; socklen_t size = sizeof peer; int ends[2]; socketpair(AF_UNIX, SOCK_STREAM, 0, ends); \
+         getsockopt(ends[0], SOL_SOCKET, SO_PEERCRED, &peer, &size); return peer.pid != id;",
+    ];
+    for body in uses {
+        let place = Place::new("differential-real-id");
+        let headers = "#define _GNU_SOURCE\n#include <stdio.h>\n#include <stdlib.h>\n#include <sys/socket.h>\n#include <unistd.h>";
+        place.build(
+            "program",
+            &format!("{headers}\nint main(void) {{ int id = getpid(); {body} }}"),
+        );
+        let (status, output) = place.run(&["test", "--quiet", "--require-complete", "./program"]);
+        assert_eq!(status, 0, "{body}: {output}");
+    }
 }

@@ -77,12 +77,12 @@ fn with_findings(report: &Value) -> Vec<usize> {
 const UNHURRIED: [&str; 4] = ["--effort", "normal", "--budget", "10m"];
 
 #[test]
-fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_in_code_that_other_tests_pass() {
+fn the_quick_and_the_normal_effort_find_the_bugs_in_code_that_other_tests_pass() {
     let place = project("search-efforts", true);
     place.write("deadheat.toml", "effort = \"quick\"\n");
     let quick = test(&place, &[]);
-    assert_eq!(with_findings(&quick), [11]);
-    assert_eq!(column(&quick, "runs")[..11], [2; 11]);
+    assert_eq!(with_findings(&quick), [9, 11]);
+    assert_eq!(column(&quick, "runs")[..9], [3; 9]);
     assert_eq!(
         (&quick["stats"]["effort"], &quick["stats"]["complete"]),
         (&"quick".into(), &true.into())
@@ -329,7 +329,8 @@ fn tests_that_show_the_race_of_another_prove_their_own_races_and_are_searched_af
     assert!((0..9).all(|test| count(test) == 1) && count(11) == 2, "{findings:?}");
     let schedules = column(&shown, "schedules");
     assert!(schedules[0].as_u64() > Some(4), "{schedules:?}");
-    assert_eq!(schedules[1..], [1; TESTS - 1]);
+    // The others get only the schedules of the quick effort.
+    assert_eq!(schedules[1..], [3; TESTS - 1]);
 
     // The common race does no harm, so it must not hide the failure of test 9.
     let strict = test(&place, &["--fail-on", "harmful", "--no-reuse", "--store", "strict"]);

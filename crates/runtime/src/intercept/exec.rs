@@ -24,6 +24,7 @@ unsafe fn replace(launch: Launch, environment: Strings, call: impl FnOnce(String
     // SAFETY: the caller's environment.
     let own = unsafe { followed(environment) };
     let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
+    crate::os::own_ids::need_real();
     crate::sched::state::scheduler().others.set(true);
     leaves();
     report::write(&Record::Launch(launch));

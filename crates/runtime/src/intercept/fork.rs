@@ -49,6 +49,7 @@ interpose! {
 
 extern "C" fn before() {
     if me().is_some() {
+        crate::os::own_ids::need_real();
         crate::os::family::forks();
     }
 }
@@ -107,6 +108,7 @@ pub unsafe extern "C" fn fork() -> pid_t {
         t.frame.set(frame!());
         crate::sched::search::reaches_fork();
         point(Operation::External);
+        crate::os::own_ids::need_real();
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
         // Handlers run now that others registered.
@@ -144,6 +146,7 @@ pub unsafe extern "C" fn _Fork() -> pid_t {
 pub fn without_handlers(call: impl FnOnce() -> pid_t) -> pid_t {
     if me().is_some() {
         point(Operation::External);
+        crate::os::own_ids::need_real();
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
         crate::os::family::forks();
@@ -193,6 +196,7 @@ pub unsafe extern "C" fn clone(
     if let Some(t) = me() {
         t.frame.set(frame!());
         point(Operation::External);
+        crate::os::own_ids::need_real();
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();
         if flags & libc::CLONE_VM == 0 {

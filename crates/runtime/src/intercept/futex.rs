@@ -249,6 +249,7 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
             futex_wake(t, call.address, call.value.saturating_add(call.fourth as u32), ALL)
         }
         libc::FUTEX_LOCK_PI | FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI | libc::FUTEX_UNLOCK_PI => {
+            crate::os::own_ids::need_real();
             // SAFETY: the caller's word and time-out.
             return Some(unsafe { owned(t, call) });
         }

@@ -20,6 +20,7 @@ macro_rules! spawn {
     ($($name:ident),*) => { interpose! { $(
         fn $name(t; pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, arguments: Strings, environment: Strings) -> c_int {
             point(Operation::External);
+            crate::os::own_ids::need_real();
             scheduler().others.set(true);
             scheduler().trail.flush();
             let own = followed(environment);
@@ -55,6 +56,7 @@ const NO_SHELL: c_int = 127 << 8;
 interpose! {
     fn popen(t; command: *const c_char, mode: *const c_char) -> *mut c_void {
         point(Operation::External);
+        crate::os::own_ids::need_real();
         scheduler().others.set(true);
         scheduler().trail.flush();
         let call = real!(popen: fn(*const c_char, *const c_char) -> *mut c_void);

@@ -1,8 +1,10 @@
 //! The program's process and thread ids: whether it has read them, since they change when a run is forked from a checkpoint, and
-//! those that [a plan fixes](deadheat_wire::own_ids).
+//! the [fixed ones](deadheat_wire::own_ids) that it is told while the runtime can translate them.
 
 use crate::base::held::Shared;
+use crate::base::images::Image;
 use crate::base::sys::{exit_group, gettid, sys};
+use crate::base::system_libraries::is_instrumented;
 use crate::base::{report, settings};
 use crate::os::family;
 use crate::thread::{Thread, table};
@@ -21,9 +23,63 @@ pub static KNOWS_THREAD_ID: AtomicBool = AtomicBool::new(false);
 /// In a fork whose start-up asked for its thread id: the server's id. Otherwise 0.
 pub static STALE_ID: AtomicI32 = AtomicI32::new(0);
 
+/// The program has been told a fixed id.
+static IS_TOLD: Shared<Cell<bool>> = Shared::cell(false);
+/// It gets its real ids from now on.
+static ARE_REAL: Shared<Cell<bool>> = Shared::cell(false);
+
+/// The functions that take or return an id, and that the runtime does not translate.
+const UNTRANSLATED: [&str; 14] = [
+    "sched_setscheduler",
+    "sched_getscheduler",
+    "sched_setparam",
+    "sched_getparam",
+    "prlimit",
+    "prlimit64",
+    "getpgid",
+    "setpgid",
+    "getsid",
+    "clock_getcpuclockid",
+    "timer_create",
+    "pthread_gettid_np",
+    "process_vm_readv",
+    "pidfd_open",
+];
+
 fn fixed() -> Option<i32> {
     let id = settings::plan()?.fixed_id()?;
-    (family::name() == ProcessName::FIRST).then_some(id as i32)
+    (family::name() == ProcessName::FIRST && !ARE_REAL.get()).then_some(id)
+}
+
+/// The kernel or another process may see the program's ids from now on. If it knows fixed ones, the tool makes the run again.
+pub fn need_real() {
+    let is_debugged = settings::plan().is_some_and(|plan| plan.extension.second.is_debugged);
+    if !ARE_REAL.replace(true) && IS_TOLD.get() && !is_debugged {
+        report::write(&Record::Notice(Notice::NeedsRealIds));
+        crate::os::ending::end_early();
+    }
+}
+
+/// Notes which functions these loaded files can call.
+pub fn note_imports(images: &[Image]) {
+    let mut imports = images
+        .iter()
+        .filter(|image| is_instrumented(image))
+        .flat_map(|image| &image.imports);
+    if imports.any(|name| UNTRANSLATED.iter().any(|known| name == known)) {
+        need_real();
+    }
+}
+
+/// The program uses this path.
+pub fn note_path(path: &[u8]) {
+    let has_id = |rest: &[u8]| match rest.strip_prefix(b"self") {
+        Some(own) => own.is_empty() || own.starts_with(b"/task") || own.starts_with(b"/stat"),
+        None => rest.first().is_some_and(u8::is_ascii_digit) || rest.starts_with(b"thread-self"),
+    };
+    if path.strip_prefix(b"/proc/").is_some_and(has_id) {
+        need_real();
+    }
 }
 
 /// The id by which the program knows its process.
@@ -60,17 +116,16 @@ pub fn with_kernel_ids(number: c_long, mut arguments: [usize; 6]) -> [usize; 6] 
 
 /// `t` makes this system call. Returns its result if that is a fixed id.
 pub fn system_call(t: &Thread, number: c_long) -> Option<i32> {
-    static IS_NOTED: Shared<Cell<bool>> = Shared::cell(false);
     let (knows, offset) = match number {
         libc::SYS_getpid => (&KNOWS_PROCESS_ID, 0),
         libc::SYS_gettid => (&KNOWS_THREAD_ID, t.id.0 as i32),
         _ => return None,
     };
     if let Some(id) = fixed() {
+        if !IS_TOLD.replace(true) {
+            report::write(&Record::Notice(Notice::ReadsOwnIds));
+        }
         return Some(id + offset);
-    }
-    if !IS_NOTED.replace(true) {
-        report::write(&Record::Notice(Notice::ReadsOwnIds));
     }
     knows.store(true, Relaxed);
     let server = STALE_ID.load(Relaxed);

@@ -133,6 +133,7 @@ pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
     if table::me_unsettled().is_none() {
         return;
     }
+    super::own_ids::note_path(name);
     match absolute(directory, name) {
         Some(path) if is_temporary(&path) => {}
         path => record(path.map_or(Use::Unknown, |path| Use::File(how, path))),

@@ -113,7 +113,10 @@ fn clear_stack() {
 
 /// The plan in the file at `path`, which ends in NUL.
 fn read_plan(path: &[u8]) -> Plan {
-    let Some(bytes) = worker::plan().map(Cow::Borrowed).or_else(|| read_file(path).map(Cow::Owned)) else {
+    let Some(bytes) = worker::plan()
+        .map(Cow::Borrowed)
+        .or_else(|| read_file(path).map(Cow::Owned))
+    else {
         refuse("the plan cannot be read")
     };
     let served = bytes.strip_prefix(&deadheat_wire::server::CHECKPOINT_MAGIC);
@@ -188,6 +191,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     }
     observe::start(plan);
     crate::detect::kernel_order::note_imports(&images);
+    crate::os::own_ids::note_imports(&images);
     crate::detect::unseen::add_libraries(&images, &opaque);
     registration::attach_all();
     if state::scheduler().others.get() || crate::os::peer::present() {

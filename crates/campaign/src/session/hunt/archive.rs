@@ -131,7 +131,6 @@ impl Archive<'_> {
         if let Some(scenario) = &self.options.scenario {
             plan.values.clone_from(scenario);
         }
-        plan.fix_id(self.options.fixed_id);
         Execution {
             program: self.input.program,
             input: self.input.hash(),
@@ -144,9 +143,7 @@ impl Archive<'_> {
 
     /// The replay token of the run with this plan and schedule hash.
     pub fn token(&self, plan: &Plan, hash: u64) -> String {
-        let mut plan = plan.clone();
-        plan.fix_id(self.options.fixed_id);
-        Token::new(self.input.program, self.input.hash(), &plan, hash).encode()
+        Token::new(self.input.program, self.input.hash(), plan, hash).encode()
     }
 
     /// Gives entries their origins and replay tokens.

@@ -37,7 +37,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
         prove(hunter)?;
         races::try_library_pairs(hunter)?;
         search::search(hunter)?;
-        search::ensure_parallel_run(hunter)?;
+        search::ensure_parallel_runs(hunter)?;
         hunter.as_proof(same_end::examine)
     })?;
     let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
@@ -45,7 +45,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// The quick effort: a detection run, one in which woken threads go first, and proofs of what they show.
+/// The quick effort: a detection run, two that resemble native runs, and proofs of what they show.
 /// A test whose earlier search `is_reused` needs only the first.
 pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused: bool) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
@@ -54,10 +54,10 @@ pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused
         races::try_library_pairs(hunter)?;
         stalls::examine(hunter)?;
         search::detect_whole(hunter)?;
+        prove(hunter)?;
         if !is_reused {
             search::detect_in_parallel(hunter)?;
         }
-        prove(hunter)?;
         search::try_candidates(hunter)
     })?;
     let (findings, stats) = findings_and_verdict(hunter, &coverage)?;

@@ -100,17 +100,35 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 }
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// One more detection run lets woken threads go first, and adds only the pairs that it leaves unordered.
+/// Two more detection runs let woken threads go first, and let threads overlap. A long test gets the latter for its beginning.
 pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let first = &hunter.first.summary;
     let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
     if first.end != RunEnd::Passed || !has_edges || shares_files(hunter) {
         return Ok(());
     }
-    let schedule = Schedule::parallel(first);
+    let overlap = if first.is_long() {
+        Scope::Beginning
+    } else {
+        Scope::Whole
+    };
+    for (schedule, scope) in [
+        (Schedule::woken_first(first), Scope::Whole),
+        (Schedule::lock_step(), overlap),
+    ] {
+        add_unordered_pairs(hunter, &schedule, scope)?;
+        hunter.searches.scope = scope;
+        prove(hunter)?;
+    }
+    hunter.searches.scope = Scope::Whole;
+    Ok(())
+}
+
+/// Makes a detection run, and takes in only the pairs that it leaves unordered.
+fn add_unordered_pairs(hunter: &mut Hunter<'_>, schedule: &Schedule, scope: Scope) -> Flow {
     hunter.go_on(true, "detecting")?;
     let (runner, begun) = (&hunter.runner, Instant::now());
-    let plan = schedule.apply(&hunter.phase.plan(&runner.rules.plan));
+    let plan = schedule.apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
     // The conflicts that earlier runs have flagged are candidates already.
     let mut examined = Examined::default();
     examined.add(&Vec::from_iter(hunter.searches.flagged.iter().copied()));
@@ -126,19 +144,18 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let mut detection = made?;
     (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
     intake::detection(hunter, detection)?;
-    hunter.searches.scope = Scope::Whole;
     hunter.times.detecting += begun.elapsed();
     Ok(())
 }
 
-/// Makes that run for a test whose search has not had the like, so that no price lets it pass what the quick effort fails.
-pub(super) fn ensure_parallel_run(hunter: &mut Hunter<'_>) -> Flow {
+/// Makes those runs for a test whose search has not had the like, so that no price lets it pass what the quick effort fails.
+pub(super) fn ensure_parallel_runs(hunter: &mut Hunter<'_>) -> Flow {
     let planner = &hunter.searches.planner;
     let has_had_like = planner.has_begun() && planner.has_edge_search() && !hunter.first.summary.is_long();
-    if !has_had_like {
-        detect_in_parallel(hunter)?;
+    match has_had_like {
+        true => Ok(()),
+        false => detect_in_parallel(hunter),
     }
-    prove(hunter)
 }
 
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.

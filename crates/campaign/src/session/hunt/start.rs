@@ -51,19 +51,6 @@ pub(in crate::session) struct InSuite<'a> {
     pub known: HashSet<String>,
 }
 
-impl<'a> InSuite<'a> {
-    /// The same for a hunt that makes its own first run.
-    pub fn without_first_run(&self) -> InSuite<'a> {
-        InSuite {
-            host: self.host.clone(),
-            first: None,
-            earlier_functions: self.earlier_functions.clone(),
-            known: self.known.clone(),
-            ..*self
-        }
-    }
-}
-
 /// What a hunt leaves for other tests and for the cache.
 #[derive(Debug, Default)]
 pub(in crate::session) struct Searched {
@@ -80,8 +67,6 @@ pub(in crate::session) struct Searched {
     pub spent: Cost,
     /// What it was allowed to cost, unless something else has ended it.
     pub share: Option<Cost>,
-    /// A process id to fix, if the program has read its own and its runs have not repeated.
-    pub wanted_id: Option<u32>,
     /// The records of its first run, if that has described generated tests.
     pub generated: Option<deadheat_confirm::Records>,
     /// When the hunt of a suite's test proved its first real finding, and the number of schedules that it had checked by then.
@@ -290,13 +275,7 @@ fn hand_over(
     // A hunt that continued this one would not see the other output again.
     let may_continue = stats.record.is_none_or(|record| record.has_checked_output);
     let has_footprint = was_cut || runner.deadlines.is_in_suite && stage.runs() > 0;
-    let (first, limits) = (&runner.baseline.run.records, &hunter.phase.limits);
-    let has_differed = !runner.baseline.repeatable
-        || limits.has_unrepeated_detection()
-        || hunter.ledger.unproven_failures().next().is_some()
-        || hunter.ledger.races.iter().any(|claim| claim.about.case.unrepeated > 0);
-    // Other processes would know the real ids.
-    let wants_id = has_differed && limits.reads_own_ids() && runner.baseline.is_closed();
+    let first = &runner.baseline.run.records;
     let searched = Searched {
         was_cut,
         is_empty: stage.runs() == 0,
@@ -310,7 +289,6 @@ fn hand_over(
         share: (purse.left().map(|left| left + purse.spent())).filter(|_| coverage.has_had_share || !was_cut),
         footprint: has_footprint.then(|| footprints.of(stage)).flatten(),
         journal: searches.journal.finish().filter(|_| may_continue),
-        wanted_id: wants_id.then(|| deadheat_wire::own_ids::choose(input.hash())),
         generated: (!first.generated.messages.is_empty()).then(|| first.clone()),
         first_finding: hunter.proofs.first_finding,
     };
