@@ -1,6 +1,6 @@
 //! `newest` is the mirror image of [`Fifo`], and deterministic too. A thread that is created or woken runs before the next operation of
 //! the thread that has done that, and the newest thread runs whenever the running one waits or ends. Threads that are created in a row
-//! therefore begin in reverse order. Threads take turns before each lock, so that their work outside locks overlaps as on several cores.
+//! therefore begin in reverse order. Threads take turns before each lock and each atomic write, so that their work overlaps as on several cores.
 
 use crate::{Answer, Cause, Fifo, Policy, Question};
 use alloc::vec::Vec;
@@ -15,6 +15,8 @@ pub struct Newest {
     pub(crate) turns: Fifo,
     /// The threads that could run at the last switch or operation, ascending.
     runnable: Vec<ThreadId>,
+    /// The last thread that was woken, until it has taken a lock. It keeps the turn for that one.
+    without_lock: Option<ThreadId>,
     questions: u32,
 }
 
@@ -25,6 +27,7 @@ impl Newest {
         Newest {
             turns: Fifo::new(quantum),
             runnable: Vec::new(),
+            without_lock: None,
             questions: 0,
         }
     }
@@ -45,10 +48,13 @@ impl Policy for Newest {
         let others = || q.enabled.iter().filter(|e| !e.timeout && e.thread != q.running).map(|e| e.thread);
         let (own, mut woken) = (q.entry(q.running), None);
         if self.is_eager() && (q.cause != Cause::Point || own.is_some_and(|e| self.preempts_before(&e.next))) {
-            let takes_turns = own.is_some_and(|e| matches!(e.next, Operation::Acquire(..)));
-            let oldest = || q.oldest(|e| takes_turns && !e.timeout && e.thread != q.running);
-            let new = others().filter(|thread| self.runnable.binary_search(thread).is_err());
-            woken = new.max().or_else(oldest);
+            let takes_lock = |thread| q.entry(thread).is_some_and(|e| matches!(e.next, Operation::Acquire(..)));
+            let is_later_lock = takes_lock(q.running) && self.without_lock.take() != Some(q.running);
+            let writes = own.is_some_and(|e| matches!(e.next, Operation::Atomic(access) if access.kind.writes()));
+            let oldest = || q.oldest(|e| (is_later_lock || writes) && !e.timeout && e.thread != q.running);
+            let new = others().filter(|thread| self.runnable.binary_search(thread).is_err()).max();
+            self.without_lock = new.filter(|thread| !takes_lock(*thread)).or(self.without_lock);
+            woken = new.or_else(oldest);
             self.runnable.clear();
             self.runnable.extend(q.enabled.iter().filter(|e| !e.timeout).map(|e| e.thread));
             self.questions += 1;

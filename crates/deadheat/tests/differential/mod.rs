@@ -120,6 +120,8 @@ fn quick_proves_a_race_that_the_default_schedule_orders() {
     for (source, variable) in [
         (include_str!("late_write.c"), "limit"),
         (include_str!("pool_tasks.c"), "total"),
+        (include_str!("lazy_table.c"), "table"),
+        (include_str!("woken_reader.c"), "stamp"),
         (include_str!("busy_lock.c"), "dropped"),
     ] {
         let place = Place::new("differential-ordered");

@@ -62,7 +62,12 @@ fn each_thread_has_its_own_lane() {
     lanes.sort_by_key(thread_and_lane);
     let mut lanes: Vec<_> = lanes.iter().map(thread_and_lane).collect();
     lanes.dedup();
-    assert_eq!(lanes, [("t1".into(), '0'), ("t2".into(), '1')]);
+    let (threads, numbers): (Vec<String>, String) = lanes.into_iter().unzip();
+    assert!(
+        threads.ends_with(&["t1".into(), "t2".into()]) && threads.is_sorted_by(|a, b| a < b),
+        "{threads:?}"
+    );
+    assert_eq!(numbers, "012"[..threads.len()]);
 }
 
 #[test]

@@ -100,7 +100,7 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 }
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// Two more detection runs let woken threads go first, and let threads overlap. A long test gets the latter for its beginning.
+/// One more detection run lets woken threads go first. It never finds a lock busy, so a program that tries locks gets a third.
 pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let first = &hunter.first.summary;
     let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
@@ -112,10 +112,11 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     } else {
         Scope::Whole
     };
-    for (schedule, scope) in [
-        (Schedule::woken_first(first), Scope::Whole),
-        (Schedule::lock_step(), overlap),
-    ] {
+    let lock_step = first.tries_locks.then(|| (Schedule::lock_step(), overlap));
+    for (schedule, scope) in [(Schedule::woken_first(first), Scope::Whole)]
+        .into_iter()
+        .chain(lock_step)
+    {
         add_unordered_pairs(hunter, &schedule, scope)?;
         hunter.searches.scope = scope;
         prove(hunter)?;
