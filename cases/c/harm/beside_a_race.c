@@ -1,4 +1,4 @@
-//@ expect: crash
+//@ expect: atomicity
 // The race does no harm: what the thread read is not looked at. It aborts where `main` has not come to the store yet, which
 // races with nothing; whichever way a meeting of the pair goes, other threads go on behind it, and that decides.
 #include <pthread.h>

@@ -314,8 +314,11 @@ fn what_a_fork_would_lose_or_share_is_run_from_scratch() {
             "printf(\"%d\", ++*shared)",
             0,
         ),
-        ("known = getpid()", "printf(\"%d\", kill(known, SIGUSR1))", 0),
-        ("known = gettid()", "printf(\"%d\", known == gettid())", 0),
+        ("known = getpid()", "printf(\"%d\", kill(known, SIGUSR1))", 3),
+        ("known = gettid()", "printf(\"%d\", known == gettid())", 3),
+        // A program that calls `getpgrp` gets its real ids.
+        ("getpgrp(); known = getpid()", "printf(\"%d\", kill(known, SIGUSR1))", 0),
+        ("getpgrp(); known = gettid()", "printf(\"%d\", known == gettid())", 0),
         ("close(creat(\"made\", 0600))", "printf(\"%d\", unlink(\"made\"))", 0),
         ("", "printf(\"%d\", unlink(\"data\"))", 3),
     ];
@@ -360,7 +363,7 @@ fn forked_runs_share_a_working_copy_until_one_changes_it() {
         ("", r#"putchar(48 + unlink("data"))"#, true),
         ("", through_mapping, true),
         (outside, remove, false),
-        ("getpid()", r#"putchar(48 + unlink("data"))"#, false),
+        ("getpgrp(); getpid()", r#"putchar(48 + unlink("data"))"#, false),
     ];
     for (n, (start, end, has_checkpoint)) in programs.into_iter().enumerate() {
         let built = Built::slow_start(&format!("copies{n}"), start, end);

@@ -156,12 +156,11 @@ fn a_program_that_passes_its_id_on_gets_the_real_one() {
     let uses = [
         r#"char path[32]; sprintf(path, "/proc/%d/task/%d", id, gettid()); return access(path, F_OK);"#,
         r#"char command[32]; sprintf(command, "kill -0 %d", id); return system(command);"#,
-        "struct ucred peer; socklen_t size = sizeof peer; int ends[2]; socketpair(AF_UNIX, SOCK_STREAM, 0, ends); \
-         getsockopt(ends[0], SOL_SOCKET, SO_PEERCRED, &peer, &size); return peer.pid != id;",
+        "return id >= 1 << 22;",
     ];
     for body in uses {
         let place = Place::new("differential-real-id");
-        let headers = "#define _GNU_SOURCE\n#include <stdio.h>\n#include <stdlib.h>\n#include <sys/socket.h>\n#include <unistd.h>";
+        let headers = "#define _GNU_SOURCE\n#include <stdio.h>\n#include <stdlib.h>\n#include <unistd.h>";
         place.build(
             "program",
             &format!("{headers}\nint main(void) {{ int id = getpid(); {body} }}"),

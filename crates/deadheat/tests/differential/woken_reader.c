@@ -4,7 +4,7 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int ends[2];
-static volatile int sink;
+static __thread volatile int sink;
 int events, stamp;
 
 static void count_event(void) {

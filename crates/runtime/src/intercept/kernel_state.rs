@@ -71,11 +71,21 @@ told! {
     kernel_edges::used;
     fn getpeername(fd: c_int, address: Buffer, len: Buffer) -> c_int;
     fn getsockname(fd: c_int, address: Buffer, len: Buffer) -> c_int;
-    fn getsockopt(fd: c_int, level: c_int, name: c_int, value: Buffer, len: Buffer) -> c_int;
     fn ioctl(fd: c_int, request: c_ulong, argument: Buffer) -> c_int;
     fn lseek(fd: c_int, offset: off_t, whence: c_int) -> off_t;
     fn lseek64(fd: c_int, offset: off_t, whence: c_int) -> off_t;
     fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, len: c_uint) -> c_int;
+}
+
+interpose! {
+    fn getsockopt(t; fd: c_int, level: c_int, name: c_int, value: Buffer, len: Buffer) -> c_int {
+        if (level, name) == (libc::SOL_SOCKET, libc::SO_PEERCRED) {
+            crate::os::own_ids::need_real();
+        }
+        let result = real!(getsockopt: fn(c_int, c_int, c_int, Buffer, Buffer) -> c_int)(fd, level, name, value, len);
+        kernel_edges::used(t, fd);
+        result
+    }
 }
 
 told! {

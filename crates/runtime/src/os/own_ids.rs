@@ -6,14 +6,12 @@ use crate::base::images::Image;
 use crate::base::sys::{exit_group, gettid, sys};
 use crate::base::system_libraries::is_instrumented;
 use crate::base::{report, settings};
-use crate::os::family;
 use crate::thread::{Thread, table};
 use core::cell::Cell;
 use core::ffi::c_long;
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicI32};
 use deadheat_model::ThreadId;
-use deadheat_wire::plan::ProcessName;
 use deadheat_wire::record::{Notice, Record};
 
 /// Whether the program asked for its process id, and for its thread id.
@@ -29,7 +27,7 @@ static IS_TOLD: Shared<Cell<bool>> = Shared::cell(false);
 static ARE_REAL: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The functions that take or return an id, and that the runtime does not translate.
-const UNTRANSLATED: [&str; 14] = [
+const UNTRANSLATED: [&str; 16] = [
     "sched_setscheduler",
     "sched_getscheduler",
     "sched_setparam",
@@ -39,6 +37,8 @@ const UNTRANSLATED: [&str; 14] = [
     "getpgid",
     "setpgid",
     "getsid",
+    "setsid",
+    "getpgrp",
     "clock_getcpuclockid",
     "timer_create",
     "pthread_gettid_np",
@@ -48,7 +48,7 @@ const UNTRANSLATED: [&str; 14] = [
 
 fn fixed() -> Option<i32> {
     let id = settings::plan()?.fixed_id()?;
-    (family::name() == ProcessName::FIRST && !ARE_REAL.get()).then_some(id)
+    (!ARE_REAL.get()).then_some(id)
 }
 
 /// The kernel or another process may see the program's ids from now on. If it knows fixed ones, the tool makes the run again.
@@ -56,7 +56,8 @@ pub fn need_real() {
     let is_debugged = settings::plan().is_some_and(|plan| plan.extension.second.is_debugged);
     if !ARE_REAL.replace(true) && IS_TOLD.get() && !is_debugged {
         report::write(&Record::Notice(Notice::NeedsRealIds));
-        crate::os::ending::end_early();
+        report::write(&Record::EndedEarly);
+        exit_group(0);
     }
 }
 

@@ -161,6 +161,9 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     }
     crate::intercept::random::start(input_seed);
     crate::os::family::begin();
+    if crate::os::family::name() != deadheat_wire::plan::ProcessName::FIRST {
+        crate::os::own_ids::need_real();
+    }
     let plan: &'static Plan = Box::leak(Box::new(plan));
     PLAN.set(Some(plan));
     let main = token::start(plan.hang_yields, plan.extension.ending);
