@@ -26,8 +26,8 @@ static IS_TOLD: Shared<Cell<bool>> = Shared::cell(false);
 /// It gets its real ids from now on.
 static ARE_REAL: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The functions that take or return an id, and that the runtime does not translate.
-const UNTRANSLATED: [&str; 16] = [
+/// The functions that take or return an id, and that the runtime does not translate. The runtime itself must import none of them.
+const UNTRANSLATED: [&str; 15] = [
     "sched_setscheduler",
     "sched_getscheduler",
     "sched_setparam",
@@ -37,7 +37,6 @@ const UNTRANSLATED: [&str; 16] = [
     "getpgid",
     "setpgid",
     "getsid",
-    "setsid",
     "getpgrp",
     "clock_getcpuclockid",
     "timer_create",
