@@ -3,7 +3,7 @@
 
 use super::fork::fork;
 use crate::base::real::real;
-use crate::base::sys::sys;
+use crate::base::sys::{c_result, sys};
 use crate::thread::table;
 use libc::c_int;
 
@@ -21,7 +21,7 @@ pub unsafe extern "C" fn daemon(stay: c_int, keep: c_int) -> c_int {
             0 => {}
             _ => crate::os::ending::exit_now(0),
         }
-        if libc::setsid() < 0 {
+        if c_result(sys!(libc::SYS_setsid)) < 0 {
             return -1;
         }
         if stay == 0 {

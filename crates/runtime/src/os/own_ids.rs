@@ -27,7 +27,7 @@ static IS_TOLD: Shared<Cell<bool>> = Shared::cell(false);
 static ARE_REAL: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The functions that take or return an id, and that the runtime does not translate. The runtime itself must import none of them.
-const UNTRANSLATED: [&str; 15] = [
+const UNTRANSLATED: [&str; 16] = [
     "sched_setscheduler",
     "sched_getscheduler",
     "sched_setparam",
@@ -37,6 +37,7 @@ const UNTRANSLATED: [&str; 15] = [
     "getpgid",
     "setpgid",
     "getsid",
+    "setsid",
     "getpgrp",
     "clock_getcpuclockid",
     "timer_create",
