@@ -197,6 +197,17 @@ fn further_iterations_in_place_are_a_difference_unless_more_is_printed() {
 }
 
 #[test]
+fn a_program_that_lists_its_mappings_repeats_no_work() {
+    let place = Place::new("in-place-maps");
+    // Rust does this for a backtrace, and a worker has more mappings than a fresh process.
+    let lists = r#"char line[512]; FILE *maps = fopen("/proc/self/maps", "r"); while (fgets(line, 512, maps)) {} assert(first)"#;
+    let source = ORDER.replace("assert(CHECK)", lists).replace("ROUNDS", "2");
+    place.build("order", &format!("#include <stdio.h>\n{source}"));
+    let (status, printed) = place.run(&["hunt", "--", "./order"]);
+    assert!(status == 0 && !printed.contains("differed"), "{printed}");
+}
+
+#[test]
 fn the_value_that_a_racing_access_finds_is_no_difference() {
     let place = Place::new("in-place-values");
     // This stands for padding, which holds what the runtime has left on a stack.

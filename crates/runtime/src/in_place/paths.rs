@@ -130,9 +130,8 @@ impl Layer {
         match path.strip_prefix(b"self/").or(path.strip_prefix(b"thread-self/")) {
             // Libraries look there for a debugger or for processors, and the count of threads is still true.
             Some(b"status") if !self.fibers.has_created() => {}
-            // A start-up reads the mappings only to find its stack.
-            Some(b"maps") if self.fibers.has_created() => self.space.remove_leftovers(),
-            Some(b"maps") => {}
+            // A start-up reads the mappings only to find its stack. A later reader, such as a Rust backtrace, would see the worker's own.
+            Some(b"maps") if !self.fibers.has_created() => {}
             Some([b'f', b'd', b'/', b'0'..=b'2']) => _ = self.descriptors.changes(0),
             Some(b"cmdline" | b"environ") if self.lacks_arguments => abandon(),
             Some(name) if ALIKE.contains(&name) || name.starts_with(b"fd/") || name.starts_with(b"fdinfo/") => {}
