@@ -142,8 +142,7 @@ impl AddressSpace {
     /// Gives up restoring this worker.
     pub fn spend(&mut self) {
         if !self.is_spent {
-            // The kernel keeps just the mappings of this run.
-            self.apply(ALL, true);
+            self.remove_leftovers();
             self.is_spent = true;
             // SAFETY: allows huge pages again.
             unsafe { sys!(libc::SYS_prctl, libc::PR_SET_THP_DISABLE, 0i32) };
@@ -224,6 +223,13 @@ impl AddressSpace {
             self.pages.forget(&range);
         }
         set(&mut self.actual, range, area);
+    }
+
+    /// Leaves the kernel with just the mappings of this run.
+    pub fn remove_leftovers(&mut self) {
+        if !self.is_spent {
+            self.apply(ALL, true);
+        }
     }
 
     /// The kernel has made a mapping that replaces all in its range, or has removed one.

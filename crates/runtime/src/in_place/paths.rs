@@ -95,10 +95,11 @@ impl Layer {
         let path = arguments[at];
         // SAFETY: the call's own path. A fault abandons the run.
         let path = if path == 0 { b"" } else { unsafe { c_string(path as _) } };
-        // Only the runtime opens this directory by that call. It looks for sockets, and the layer has none.
-        let lists_sockets = number == SYS_open && path == b"/proc/self/fd";
-        if let Some(rest) = path.strip_prefix(b"/proc/").filter(|_| !lists_sockets) {
-            self.looks_at_process(rest);
+        // Only the runtime opens these two by that call. In the directory it looks for sockets, and the layer has none.
+        match (number == SYS_open, path.strip_prefix(b"/proc/")) {
+            (true, Some(b"self/maps")) if self.fibers.has_created() => self.space.remove_leftovers(),
+            (true, Some(b"self/fd")) | (_, None) => {}
+            (_, Some(rest)) => self.looks_at_process(rest),
         }
         if path.starts_with(b"/dev/std") || path.starts_with(b"/dev/fd/") {
             // The tool resets the standard files that the worker does not.
