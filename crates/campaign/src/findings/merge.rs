@@ -42,14 +42,26 @@ pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
     all.insert(finding.fingerprint.clone(), finding);
 }
 
-/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted.
+/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted, unless it has only predicted
+/// what this one has shown: its own threads may well order the accesses.
 fn merged(first: Finding, second: Finding) -> Finding {
-    let rank = |finding: &Finding| (finding.verdict, finding.counts_as(), finding.story.is_some());
+    let is_shown = |finding: &Finding| finding.counts_as() > Verdict::Suspected || finding.unproven.is_some();
+    let rank = |finding: &Finding| {
+        (
+            finding.verdict,
+            finding.counts_as(),
+            is_shown(finding),
+            finding.story.is_some(),
+        )
+    };
     let (mut better, other) = if rank(&first) >= rank(&second) {
         (first, second)
     } else {
         (second, first)
     };
+    if is_shown(&better) && !is_shown(&other) {
+        return better;
+    }
     better.inputs.extend(other.input.map(|input| input.id));
     better.inputs.extend(other.inputs);
     better.channel = better.channel.or(other.channel);

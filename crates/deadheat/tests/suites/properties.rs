@@ -119,3 +119,12 @@ fn an_empty_or_uninstrumented_suite_is_an_error() {
     let (_, printed) = project.0.run(&["test", "build"]);
     assert!(printed.contains("incomplete: deadheat tested nothing."), "{printed}");
 }
+
+#[test]
+fn a_test_does_not_fail_for_what_another_test_has_proven_in_the_same_code() {
+    let project = Project::copy("shared_code", "shared-code").cmake();
+    let report = project.test(&["build", BUDGET]);
+    assert_eq!(report.with("findings"), "hand_off_careless|transfer_careless");
+    assert_eq!(report.named_by_findings(), "hand_off_careless|transfer_careless");
+    assert_eq!(report.with("clean"), "hand_off_careful|transfer_careful");
+}

@@ -1,0 +1,8 @@
+cmake_minimum_required(VERSION 3.20)
+project(shared_code C)
+enable_testing()
+foreach(program hand_off transfer)
+  add_executable(${program} ${program}.c)
+  add_test(NAME ${program}_careful COMMAND ${program} careful)
+  add_test(NAME ${program}_careless COMMAND ${program})
+endforeach()
