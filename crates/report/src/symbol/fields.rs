@@ -6,15 +6,27 @@
 
 use super::dwarf::{Entry, Unit, reference};
 use super::types;
-use super::variables::Variables;
+use super::variables::{Function, Variables};
 use crate::finding::SourceName;
 use gimli::UnitOffset;
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 /// The most types that are looked at for one function.
 const MAX_TYPES: usize = 4096;
 /// The most bytes before an object in its block, as in those of `Arc` and `make_shared`.
 const MAX_HEADER: u64 = 24;
+
+/// A structure as it is named, and its size.
+type Pointee = (UnitOffset, u64);
+
+/// The answers so far. A hunt asks about the same functions and fields for hundreds of candidates.
+#[derive(Default)]
+pub(super) struct KnownFields {
+    /// By the start of a function.
+    pointees: HashMap<u64, Vec<Pointee>>,
+    /// By the unit, the type and the offset.
+    fields: HashMap<(usize, UnitOffset, u64), Option<(SourceName, bool)>>,
+}
 
 /// A field that may lie at the offset.
 pub(super) struct Candidate {
@@ -95,12 +107,17 @@ fn uses<'a>(line: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
 impl Variables {
     /// The candidates that the function with this code address knows of, the nearest to its variables first.
     pub(super) fn heap_fields(&self, pc: u64, size: u64, offset: u64) -> Vec<Candidate> {
-        let Some((unit, variables)) = self.variable_types(pc) else {
+        let Some(function) = self.function_at(pc) else {
             return Vec::new();
         };
+        let (unit, known) = (&self.debug.units[function.unit], &mut *self.known_fields.borrow_mut());
+        let read = || pointees(unit, self.variable_types(unit, function).unwrap_or_default());
+        let mut field = |named, offset| {
+            let entry = known.fields.entry((function.unit, named, offset));
+            entry.or_insert_with(|| self.field(unit, named, offset)).clone()
+        };
         let mut candidates = Vec::new();
-        for (named, structure) in pointees(unit, variables) {
-            let own = types::size(unit, structure);
+        for &(named, own) in &*known.pointees.entry(function.start).or_insert_with(read) {
             let Some(rest) = size.checked_sub(own).filter(|_| own > 0) else {
                 continue;
             };
@@ -108,7 +125,7 @@ impl Variables {
             let element = size.is_multiple_of(own).then(|| offset - offset % own);
             let after_header = (rest <= MAX_HEADER).then_some(rest & !7);
             let starts = [element, after_header, Some(0)].into_iter().flatten();
-            let names = starts.filter_map(|start| self.field(unit, named, offset.checked_sub(start)?));
+            let names = starts.filter_map(|start| field(named, offset.checked_sub(start)?));
             candidates.extend(names.map(|(name, is_pointer)| Candidate {
                 name,
                 is_pointer,
@@ -142,10 +159,8 @@ impl Variables {
         name.name.contains('.').then_some((name, is_pointer))
     }
 
-    /// The types of the variables of the function with this code address, and then those of its unit's static variables.
-    fn variable_types(&self, pc: u64) -> Option<(&Unit, Vec<UnitOffset>)> {
-        let function = self.function_at(pc)?;
-        let unit = self.debug.units.get(function.unit)?;
+    /// The types of the variables of a function, and then those of its unit's static variables.
+    fn variable_types(&self, unit: &Unit, function: &Function) -> Option<Vec<UnitOffset>> {
         let (mut entries, mut found) = (unit.entries_at_offset(function.at).ok()?, Vec::new());
         let outer = entries.next_dfs().ok()??.depth();
         while let Some(entry) = entries.next_dfs().ok()?.filter(|entry| entry.depth() > outer) {
@@ -154,12 +169,12 @@ impl Variables {
             }
         }
         found.extend(self.static_types(function.unit));
-        Some((unit, found))
+        Some(found)
     }
 }
 
-/// The structures that values of these types point to, directly or through further ones. Each is given as it is named, and resolved.
-fn pointees(unit: &Unit, roots: Vec<UnitOffset>) -> Vec<(UnitOffset, UnitOffset)> {
+/// The structures that values of these types point to, directly or through further ones.
+fn pointees(unit: &Unit, roots: Vec<UnitOffset>) -> Vec<Pointee> {
     let mut open = VecDeque::from_iter(roots.into_iter().map(|at| (at, false)));
     let (mut seen, mut found) = (HashSet::new(), Vec::new());
     while let Some((named, is_pointed_to)) = open.pop_front().filter(|_| seen.len() < MAX_TYPES) {
@@ -169,7 +184,7 @@ fn pointees(unit: &Unit, roots: Vec<UnitOffset>) -> Vec<(UnitOffset, UnitOffset)
         };
         match entry.tag() {
             gimli::DW_TAG_structure_type | gimli::DW_TAG_class_type => {
-                found.extend(is_pointed_to.then_some((named, entry.offset())));
+                found.extend(is_pointed_to.then(|| (named, types::size(unit, entry.offset()))));
                 open.extend(member_types(unit, &entry).into_iter().map(|of| (of, false)));
             }
             tag => open.extend(reference(&entry, gimli::DW_AT_type).map(|of| (of, tag != gimli::DW_TAG_array_type))),

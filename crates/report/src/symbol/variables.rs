@@ -2,9 +2,11 @@
 
 use super::Variable;
 use super::dwarf::{Debug, Entry, Slice, Unit};
+use super::fields::KnownFields;
 use super::library_types::LibraryTypes;
 use super::types;
 use gimli::{AttributeValue, Expression, Operation, UnitOffset};
+use std::cell::RefCell;
 use std::path::Path;
 
 /// A static or thread-local variable.
@@ -30,6 +32,7 @@ pub(super) struct Variables {
     pub(super) debug: Debug,
     pub(super) functions: Vec<Function>,
     pub(super) libraries: LibraryTypes,
+    pub(super) known_fields: RefCell<KnownFields>,
     statics: Vec<Static>,
     thread_locals: Vec<Static>,
 }
