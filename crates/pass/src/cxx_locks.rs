@@ -14,7 +14,7 @@ const OF_LIBCXX: [&str; 8] = [
 ];
 
 /// The start of each member's mangled name, and the POSIX operation that treats its object in the same way.
-const MEMBERS: [(&str, &str); 14] = [
+const MEMBERS: [(&str, &str); 16] = [
     ("C1Ev", "init"),
     ("C2Ev", "init"),
     ("D1Ev", "destroy"),
@@ -27,6 +27,8 @@ const MEMBERS: [(&str, &str); 14] = [
     ("15__do_timed_waitER", "wait"),
     ("4lockEv", "lock"),
     ("8try_lockEv", "lock"),
+    ("6unlockEv", "unlock"),
+    ("13unlock_sharedEv", "unlock"),
     ("11lock_sharedEv", "rdlock"),
     ("15try_lock_sharedEv", "rdlock"),
 ];

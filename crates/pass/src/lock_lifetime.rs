@@ -3,7 +3,7 @@
 //! object's life, `free` included, and with no other use.
 //!
 //! The read stands before the call, hence before all that the call releases: whoever is let go by it may destroy the
-//! object at once, as POSIX says. Unlocking reads nothing, since the thread did when it locked.
+//! object at once, as POSIX says. An unlock reads too, since its thread may have let another one go from inside the critical section.
 
 use crate::ir::{self, Value, is_plain_pointer, llvm, operand};
 use crate::statement::{Extent, Statement};
@@ -36,7 +36,7 @@ pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
         .find_map(|how| operation.strip_prefix(how));
     let kind = match plain.unwrap_or(operation) {
         "init" | "destroy" => SiteKind::Write,
-        "lock" | "rdlock" | "wrlock" | "wait" | "signal" | "broadcast" | "post" => SiteKind::Read,
+        "lock" | "unlock" | "rdlock" | "wrlock" | "wait" | "signal" | "broadcast" | "post" => SiteKind::Read,
         _ => return,
     };
     if ir::argument_count(call) > 0 && is_plain_pointer(operand(call, 0)) {

@@ -167,7 +167,22 @@ fn worth_listing<'p>(pairs: &'p [Of<Pair>], sites: &SiteIndex) -> Vec<&'p Of<Pai
     let racing: HashSet<SiteId> = racing.flat_map(|p| [p.first.access.site, p.second.access.site]).collect();
     let repeats = |one: &Witness, other: &Witness| lifetime(one) == Some(Lifetime::Starts) && racing.contains(&other.access.site);
     let is_news = |pair: &Of<Pair>| pair.precise && !repeats(&pair.first, &pair.second) && !repeats(&pair.second, &pair.first);
-    pairs.iter().filter(|pair| ordinary(pair) || is_news(pair)).collect()
+    without_needless_unlocks(pairs.iter().filter(|pair| ordinary(pair) || is_news(pair)).collect(), sites)
+}
+
+/// An unlock counts only if nothing ordered it with the other access, and no other use of the lock races with that access.
+fn without_needless_unlocks<'p>(mut pairs: Vec<&'p Of<Pair>>, sites: &SiteIndex) -> Vec<&'p Of<Pair>> {
+    // Whether a pair's use of a lock is an unlock, and the lock's address with the other statement.
+    let use_of_lock = |pair: &Pair| {
+        let is_use = |(own, _): &(&Witness, &Witness)| !own.access.kind.writes() && sites.is_on_sync_object(own.access.site);
+        let (own, other) = [(&pair.first, &pair.second), (&pair.second, &pair.first)].into_iter().find(is_use)?;
+        let address = own.access.bytes.start;
+        Some((own.held.iter().any(|lock| lock.object.address == address), (address, other.access.site)))
+    };
+    let uses = pairs.iter().filter(|pair| pair.precise).filter_map(|pair| use_of_lock(pair));
+    let racing: HashSet<_> = uses.filter_map(|(is_unlock, key)| (!is_unlock).then_some(key)).collect();
+    pairs.retain(|pair| use_of_lock(pair).is_none_or(|(is_unlock, key)| !is_unlock || pair.precise && !racing.contains(&key)));
+    pairs
 }
 
 /// Whether a lock that the C library takes inside a call may keep the two apart. The call's site stands outside that lock, and
