@@ -60,6 +60,8 @@ pub(super) fn prove(hunter: &mut Hunter<'_>, index: usize) -> Result<(), RunErro
             Attempt::of(proven, State::Excused(Excuse::Refuted))
         }
         Sign::FreedAccesses(addresses) => prove_freed_accesses(hunter, addresses, example)?,
+        // The continued run is such a sign itself, and each attempt takes a whole time limit.
+        Sign::Overdue if hunter.ledger.signs[index].state() == State::Unproven => return Ok(()),
         Sign::Overdue => Attempt::Decided(continue_overdue(hunter, example)?),
         Sign::BaselineUse(..) => return prove_baseline_use(hunter, index, &sign, example),
         Sign::Misuse(..) => return prove_misuse(hunter, index, &sign, &examples),
