@@ -80,12 +80,14 @@ pub enum PauseLength {
     /// Until no other thread can run.
     #[default]
     Longest,
-    /// Until another thread has operated on the object and reaches its next operation.
+    /// Only stored plans have this length.
     Shortest,
-    /// As the longest, but a thread that meanwhile reaches another source is held too. Its pause follows the first.
+    /// Only stored plans have this length.
     Overlapping,
-    /// Each pause is the longest or the shortest, at random.
+    /// Only stored plans have this length.
     Mixed,
+    /// Several threads are paused at once, at random operations and most often at the sources. They resume in the order of random ranks.
+    Ranked,
 }
 
 /// What a run does after its prefix.

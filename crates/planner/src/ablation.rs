@@ -12,7 +12,7 @@ pub const FIRST_PROOF_VARIABLE: &str = "DEADHEAT_INTERNAL_FIRST_PROOF";
 /// A search or a special rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// Runs that pause threads at untested edges. The fixed and the random detection schedules remain.
+    /// Runs that follow a schedule up to an untested edge, and pause there. The other detection schedules remain.
     EdgeTests,
     /// Directed runs that belong to no proof.
     Directed,
@@ -30,23 +30,21 @@ pub enum Rule {
     AccessEdges,
     /// The separate search of a long test's beginning.
     Beginning,
-    /// The fixed schedule that prefers the newest thread.
+    /// The pauses of the opening and of the runs like it.
+    RankedPauses,
+    /// Every second of those runs prefers the newest thread.
     Newest,
-    /// The fixed schedule with short time slices.
+    /// The schedule with short time slices, for programs that try locks.
     ShortSlices,
-    /// The fixed schedule that brings all threads to their first locks together.
-    Abreast,
     /// A run of its own for each edge to a `free`.
     EdgesToFree,
-    /// Runs for single edges, for pairs of edges, and with overlapping pauses.
-    EdgePairs,
-    /// Pauses at sampled edges in random detection schedules.
-    SampledPauses,
+    /// A run of its own for each other edge.
+    SingleEdges,
 }
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 15] = [
+    pub const ALL: [(Rule, &str); 14] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -56,12 +54,11 @@ impl Rule {
         (Rule::CallEdges, "call-edges"),
         (Rule::AccessEdges, "access-edges"),
         (Rule::Beginning, "beginning"),
+        (Rule::RankedPauses, "ranked-pauses"),
         (Rule::Newest, "newest"),
         (Rule::ShortSlices, "short-slices"),
-        (Rule::Abreast, "abreast"),
         (Rule::EdgesToFree, "edges-to-free"),
-        (Rule::EdgePairs, "edge-pairs"),
-        (Rule::SampledPauses, "sampled-pauses"),
+        (Rule::SingleEdges, "single-edges"),
     ];
 
     /// The rule with this name.

@@ -8,7 +8,7 @@ use crate::edge_class::{EdgeClass, Origin};
 use crate::effort::{ATTEMPTS, Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, Settings};
 use crate::frontier::Frontier;
 use crate::item::{Item, Observation, Passes, RunEnd, RunSummary, Scope};
-use crate::schedules::{FIXED, Schedule, Schedules};
+use crate::schedules::{FIXED, OPENING, Schedule, Schedules};
 use crate::search::{Context, Others, Progress, Search, URGENT_WEIGHT, View};
 use deadheat_model::cost::Cost;
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,10 +101,7 @@ impl EdgeSearch {
         if search.observe(settings, &Schedule::first(), first) > 0 {
             search.quiet = 0;
         }
-        // The first run lists no hand-offs, so cheap programs repeat its schedule.
-        let is_cheap = search.allowance(settings, search.price.0).is_cheap();
-        let skipped = if is_for_late_edges { FIXED } else { u32::from(!is_cheap) };
-        search.schedules.skip(skipped);
+        search.schedules.skip(if is_for_late_edges { OPENING } else { 1 });
         search
     }
 
@@ -151,17 +148,16 @@ impl EdgeSearch {
         }
     }
 
-    /// The schedules that may test a single edge or pair.
+    /// The schedules that may test a single edge.
     fn singles(&self, settings: &Settings) -> u32 {
         let runs = 2 * self.allowance(settings, self.price.0).runs();
-        // Runs of their own for the edges come on top of those for pairs.
         let edges = (self.origins.len() as u32).min(self.unshared(settings, self.price.0).runs());
         let before = if self.background_runs > 0 {
             FIXED + self.background_runs
         } else {
             0
         };
-        (before + runs + edges).min(settings.optional(u32::MAX).saturating_add(FIXED))
+        (before + OPENING + runs + 2 * edges).min(settings.optional(u32::MAX).saturating_add(FIXED))
     }
 
     /// The quiet schedules that a complete search needs.
@@ -317,18 +313,18 @@ impl Search for EdgeSearch {
         }
         let (singles, made) = (self.singles(settings), self.schedules.made());
         let (is_cheap, allowance) = (self.unshared(settings, self.price.0).is_cheap(), context.allowance);
-        // Hand-offs are listed once. Further lists are only worth their price in cheap runs, and none is in code that is tested.
+        // Hand-offs are listed once, unless their code is tested.
         let is_tested = self.is_for_late_edges
             || !self.in_beginning.is_empty() && allowance.runs() == 1 && self.share() < MINOR_SHARE / 2.0;
-        // A list takes several runs, so it waits while many edges are untested.
-        let must_wait = u64::from(self.untested()) > MANY_EDGES;
-        let lists = !is_tested && !must_wait && (!context.view.has_hand_offs || made < FIXED && allowance.is_cheap());
+        // A list takes several runs, so it waits while many edges are untested, or any in the opening.
+        let must_wait = u64::from(self.untested()) > if made < OPENING { 0 } else { MANY_EDGES };
+        let lists = !is_tested && !must_wait && !context.view.has_hand_offs;
         let (scope, passes) = (self.scope, if lists { Passes::Ranked } else { Passes::ReadsFrom });
         let item = |schedule| Item::Detect {
             scope,
             schedule,
             passes,
-            samples: !is_cheap,
+            samples: !is_cheap || made < OPENING,
         };
         if made >= FIXED && self.has_background_tests() {
             self.background_runs += 1;

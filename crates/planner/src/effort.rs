@@ -125,7 +125,7 @@ impl Settings {
     pub fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
         let table = self.effort.table();
         let allowances = if self.effort == Effort::Quick {
-            1
+            0
         } else {
             FINITE_ALLOWANCES
         };

@@ -5,30 +5,18 @@
 //! A test follows the schedule that showed the edge up to that point, so it reaches the edge however rare that schedule
 //! is, and then pauses at later occurrences too. One run carries the tests of all untested edges.
 //!
-//! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks. So does each
-//! pair of a source and a target location: the thread is paused
-//! just until the target has executed. That interleaves the two threads as closely as possible. When every pair has had
-//! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
-//! a small program. Pairs that get no run of their own share one, since a long pause skips the values that the object has meanwhile.
+//! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks.
 //!
 //! A packed test hides the edges that directly follow its first pause, and an edge that matters only once is then tested in vain at a later
 //! occurrence. That is typical of a use after free. So an edge to a `free` always gets a run of its own, at the occurrence that showed it.
-//!
-//! Some bugs need one thread to be overtaken for long and a second one to be late after that. So any two edges that can be reversed
-//! get a run in which their pauses overlap.
 
 use crate::edge_class::{EdgeClass, Origin};
 use crate::edge_search::EdgeCounts;
 use crate::effort::ATTEMPTS;
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
 use deadheat_wire::plan::ProcessName;
-use rustc_hash::FxHasher;
-use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
-use std::hash::{Hash, Hasher};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-
-/// Pairs of locations that wait for their own test.
-const MAX_PAIRS: usize = 4096;
 
 /// The time slices of each process of a run.
 type Schedule = Arc<[(ProcessName, Vec<Slice>)]>;
@@ -46,19 +34,6 @@ enum Status {
     Untested,
     Forced,
     Reversed,
-}
-
-/// Why a pair of locations gets a test, most promising first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Priority {
-    /// No run showed the pair before.
-    NewPair,
-    /// Its run showed another new pair.
-    BesideNewPair,
-    /// Its run has a new set of pairs.
-    NewOrder,
-    /// The same, but the source lies in the part that the run shares with an earlier one.
-    InPrefix,
 }
 
 #[derive(Debug)]
@@ -80,6 +55,17 @@ pub struct Test {
     pub length: PauseLength,
 }
 
+impl Test {
+    /// Ranked pauses, which prefer these locations.
+    pub(crate) fn ranked(sources: Vec<u64>) -> Test {
+        Test {
+            prefixes: Vec::new(),
+            sources,
+            length: PauseLength::Ranked,
+        }
+    }
+}
+
 /// See the module.
 #[derive(Debug, Default)]
 pub struct Frontier {
@@ -91,17 +77,6 @@ pub struct Frontier {
     /// The edges to a `free` that wait for their own run, and the sources of all such edges.
     before_free: VecDeque<Witness>,
     freed_sources: BTreeSet<u64>,
-    /// The sources in the order in which they were reversed, and the positions of the next two whose pauses are to overlap.
-    reversed: Vec<u64>,
-    overlap: (usize, usize),
-    seen_pairs: HashSet<(u64, u64)>,
-    /// The pairs that wait for a test: by priority, occurrences and age. Rare edges come first: frequent ones are mostly
-    /// bookkeeping, and random schedules reverse them anyway.
-    pairs: BTreeMap<(Priority, u64, usize), Witness>,
-    /// Pairs that were ever queued.
-    queued: usize,
-    /// Hashes of the sets of pairs that runs have shown.
-    seen_orders: HashSet<u64>,
     /// Sources that need no test here.
     ignored: BTreeSet<u64>,
     /// Those of them that get a run of their own if one is left, until a run has shown them. Then they are `spare`.
@@ -141,29 +116,15 @@ impl Frontier {
             .map(|(name, observed)| (*name, observed.slices.clone()));
         let schedule: Schedule = schedule.collect();
         let known = self.sources.len();
-        let edges = processes.iter().flat_map(|(_, observed)| &observed.edges);
         let is_ordinary = |edge: &&Edge| edge.target != Edge::FREE;
-        let order = edges.filter(is_ordinary).map(hash_of_pair).fold(0, u64::wrapping_add);
-        let is_new_order = self.seen_orders.insert(order);
         for (process, observed) in processes {
-            let is_new = |edge: &Edge| !self.seen_pairs.contains(&(edge.source.location, edge.target));
-            let has_new_pair = observed.edges.iter().filter(is_ordinary).any(is_new);
-            let prefix = test.prefixes.iter().find(|(name, _)| name == process);
-            let shared_slices = prefix.map_or(0, |(_, prefix)| prefix.slices.len().saturating_sub(1));
             let witness = |edge: &Edge| Witness {
                 schedule: schedule.clone(),
                 process: *process,
                 edge: *edge,
             };
             for edge in observed.edges.iter().filter(is_ordinary) {
-                let priority = match () {
-                    () if self.seen_pairs.insert((edge.source.location, edge.target)) => Some(Priority::NewPair),
-                    () if !is_new_order => None,
-                    () if (edge.source.slice as usize) < shared_slices => Some(Priority::InPrefix),
-                    () if has_new_pair => Some(Priority::BesideNewPair),
-                    () => Some(Priority::NewOrder),
-                };
-                self.add(witness(edge), observed, priority);
+                self.add(witness(edge), observed);
             }
             for edge in observed.edges.iter().filter(|edge| !is_ordinary(edge)) {
                 let (location, is_recorded) = (
@@ -179,11 +140,9 @@ impl Frontier {
             for source in &observed.sources {
                 self.occurrences += source.occurrences;
                 self.occurrences_tested += source.reversed + source.forced;
-                // A short pause does not show how far the other threads can go, so it is no full test.
-                let full = test.length == PauseLength::Longest;
                 // A source without occurrences came after all operations of other threads, which an earlier pause had let run.
-                let is_last = full && source.occurrences == 0 && self.releases.contains(&source.location);
-                if is_last || source.reversed > 0 && (full || self.status(source.location) == Some(Status::Forced)) {
+                let is_last = source.occurrences == 0 && self.releases.contains(&source.location);
+                if is_last || source.reversed > 0 {
                     self.resolve(source.location, Status::Reversed);
                 } else if source.forced > 0 {
                     self.resolve(source.location, Status::Forced);
@@ -191,7 +150,7 @@ impl Frontier {
             }
         }
         let first = test.prefixes.iter().find_map(|(_, prefix)| prefix.reverse);
-        if let Some(edge) = first.filter(|_| test.length == PauseLength::Longest) {
+        if let Some(edge) = first {
             match processes.iter().any(|(_, observed)| observed.reached) {
                 true => self.resolve(edge.source.location, Status::Forced),
                 false => self.queue.push_back(edge.source.location),
@@ -200,7 +159,7 @@ impl Frontier {
         self.sources.len() - known
     }
 
-    fn add(&mut self, witness: Witness, observed: &Observed, priority: Option<Priority>) {
+    fn add(&mut self, witness: Witness, observed: &Observed) {
         let location = witness.edge.source.location;
         let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
         if self.ignored.contains(&location) {
@@ -220,29 +179,12 @@ impl Frontier {
             }
         });
         if recorded && source.status == Status::Untested && source.witness.is_none() {
-            source.witness = Some(witness.clone());
+            source.witness = Some(witness);
         }
-        if let Some(priority) = priority.filter(|_| recorded && witness.edge.target != Edge::DISTANT) {
-            let at = observed
-                .sources
-                .binary_search_by_key(&location, |source| source.location);
-            let occurrences = at.map_or(0, |at| observed.sources[at].occurrences);
-            self.queued += 1;
-            self.pairs.insert((priority, occurrences, self.queued), witness);
-            if self.pairs.len() > MAX_PAIRS {
-                self.pairs.pop_last();
-            }
-        }
-    }
-
-    fn status(&self, location: u64) -> Option<Status> {
-        self.sources.get(&location).map(|source| source.status)
     }
 
     fn resolve(&mut self, location: u64, status: Status) {
         if let Some(source) = self.sources.get_mut(&location) {
-            self.reversed
-                .extend((status == Status::Reversed && source.status != status).then_some(location));
             source.status = source.status.max(status);
             self.packed.extend(source.witness.take());
         }
@@ -263,17 +205,9 @@ impl Frontier {
         !self.packed.is_empty()
     }
 
-    /// Whether some edge or pair of locations waits for a run of its own.
-    pub fn has_pairs(&self) -> bool {
-        !self.pairs.is_empty()
-            || self.has_packed()
-            || !self.spare.is_empty()
-            || self.overlap.1 + 1 < self.reversed.len()
-    }
-
-    /// Whether some pair of locations has had no test at all.
-    pub fn has_new_pairs(&self) -> bool {
-        self.pairs.keys().next().is_some_and(|key| key.0 == Priority::NewPair)
+    /// Whether some edge waits for a run of its own.
+    pub fn has_singles(&self) -> bool {
+        self.has_packed() || !self.spare.is_empty()
     }
 
     /// The test of the oldest untested edge; with `all`, of the other untested ones too.
@@ -300,12 +234,9 @@ impl Frontier {
         })
     }
 
-    /// The test of all untested edges, from the start of a run.
-    pub fn test_all(&self) -> Test {
-        Test {
-            sources: self.untested().collect(),
-            ..Test::default()
-        }
+    /// Ranked pauses, which prefer the untested edges.
+    pub fn test_ranked(&self) -> Test {
+        Test::ranked(self.untested().collect())
     }
 
     /// Forgets all edges, because their locations are made differently from now on.
@@ -327,40 +258,6 @@ impl Frontier {
     /// The test of the next of them.
     pub fn test_edge_to_free(&mut self) -> Option<Test> {
         Some(self.before_free.pop_front()?.own_test())
-    }
-
-    /// The test of the next two reversed edges together.
-    pub fn test_overlap(&mut self) -> Option<Test> {
-        let (first, last) = self.overlap;
-        let mut sources = vec![*self.reversed.get(first)?, *self.reversed.get(last + 1)?];
-        self.overlap = if first < last { (first + 1, last) } else { (0, last + 1) };
-        sources.sort_unstable();
-        Some(Test {
-            prefixes: Vec::new(),
-            sources,
-            length: PauseLength::Overlapping,
-        })
-    }
-
-    /// The test of the next pair of locations.
-    pub fn test_pair(&mut self) -> Option<Test> {
-        let (_, witness) = self.pairs.pop_first()?;
-        Some(Test {
-            prefixes: witness.prefixes(),
-            sources: Vec::new(),
-            length: PauseLength::Shortest,
-        })
-    }
-
-    /// The test of all pairs of locations that have had none.
-    pub fn test_new_pairs(&self) -> Test {
-        let new = self.pairs.iter().take_while(|(key, _)| key.0 == Priority::NewPair);
-        let sources: BTreeSet<u64> = new.map(|(_, witness)| witness.edge.source.location).collect();
-        Test {
-            prefixes: Vec::new(),
-            sources: sources.into_iter().collect(),
-            length: PauseLength::Shortest,
-        }
     }
 
     /// The locations of all edges, ascending.
@@ -400,15 +297,6 @@ impl Frontier {
             ..EdgeCounts::default()
         }
     }
-}
-
-fn hash_of_pair(edge: &Edge) -> u64 {
-    let threads = u64::from(edge.source.thread.0) << 32 | u64::from(edge.reader.0);
-    let mut hash = FxHasher::default();
-    (edge.source.location, edge.target, threads).hash(&mut hash);
-    // Sums of such hashes are compared, so they must not be linear in their input.
-    let hash = hash.finish();
-    (hash ^ hash >> 29).wrapping_mul(hash | 1)
 }
 
 impl Witness {

@@ -1,9 +1,8 @@
 //! The sequence of schedules of one search.
 //!
-//! Four fixed schedules come first: oldest thread first, newest thread first, short time slices, and all threads at
-//! their first lock together. Then untested edges are tested together, then single edges, pairs and overlapping pauses while runs are cheap, and then
-//! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
-//! samples further occurrences and combinations of them.
+//! The default schedule is followed by an *opening* of runs with ranked pauses, in which the newest and the oldest thread go first
+//! by turns. They pause most often at the edges that are still untested. After that, every second run tests the edges that are left, and then
+//! single ones while runs are cheap. The others have ranked pauses again, or are random walks once no test is left.
 
 use crate::ablation::Rule;
 use crate::effort::{MAX_RUNS, Settings};
@@ -11,12 +10,14 @@ use crate::frontier::{Frontier, Test};
 use crate::item::{RunSummary, Scope};
 use crate::own_code::OwnEdges;
 use crate::policies::Policies;
-use deadheat_model::search::{FULL_STACK, Observed, PauseLength, Prefix, Reversals};
+use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 
-/// The number of fixed schedules.
+/// The schedules that every search has.
 pub const FIXED: u32 = 4;
+/// The schedules before the first test of an edge. Ranked pauses find more bugs in as many runs, but may never test the last edges.
+pub(crate) const OPENING: u32 = 9;
 /// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
 pub const SHORT_SLICE: u32 = 2;
 /// A thread that polls under a lock uses up each of its time slices. If short slices make a run this many times shorter,
@@ -24,17 +25,13 @@ pub const SHORT_SLICE: u32 = 2;
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
-/// A woken thread does this many operations before the thread that has woken it goes on, in [`Schedule::woken_first`].
+/// The shortest time slice of a run with ranked pauses. A thread that polls uses up each of its slices.
 const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
-/// A random schedule pauses at one in this many edges.
-const SAMPLED_EDGES: u64 = 4;
-/// The lengths of its pauses, in turn. Some states take both a thread that is just overtaken and one that is late until the others rest.
-const PAUSE_LENGTHS: [PauseLength; 3] = [PauseLength::Longest, PauseLength::Shortest, PauseLength::Mixed];
 /// The shortest wait of [`Schedule::with_long_waits`].
 const LONG_WAIT_NS: u64 = 1_000_000_000;
 
@@ -83,14 +80,11 @@ impl Schedule {
         }
     }
 
-    /// The schedule in which new and woken threads go first. Its time slices are as short as the number of switches allows in a program
-    /// with this first run.
-    pub fn woken_first(first: &RunSummary) -> Schedule {
-        let slice = (first.steps() / MAX_SWITCHES).max(MIN_PARALLEL_SLICE);
-        Schedule {
-            quantum: u32::try_from(slice).ok(),
-            ..Schedule::of(Base::Newest)
-        }
+    /// The second schedule of a search that follows this first run. New and woken threads go first, and any edge may get a pause.
+    pub fn second(settings: &Settings, first: &RunSummary) -> Schedule {
+        let mut schedules = Schedules::new(settings, first, false);
+        schedules.observe(&Schedule::first(), first, 0);
+        schedules.ranked()
     }
 
     /// The schedule in which threads take turns at every operation, so that their work overlaps.
@@ -131,16 +125,21 @@ impl Schedule {
         recorded
     }
 
+    /// The same schedule with another random choice of its pauses.
+    pub(crate) fn with_seed(&self, seed: u64) -> Schedule {
+        let mut schedule = self.clone();
+        schedule.reversals.seed = seed;
+        schedule
+    }
+
     /// Whether its locations are made of full stacks.
     pub(crate) fn has_full_stacks(&self) -> bool {
         self.reversals.frames == FULL_STACK
     }
 
-    /// Whether it is the default schedule, except that threads are paused at edges.
+    /// Whether it pauses threads in the default schedule.
     pub fn tests_edges(&self) -> bool {
-        self.base == Base::Fifo
-            && self.test.length != PauseLength::Overlapping
-            && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
+        self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
     }
 
     /// `plan` with this schedule.
@@ -181,10 +180,8 @@ pub struct Schedules {
     quantum: Option<u32>,
     made: u32,
     random: u32,
-    /// Whether the last random walk with all untested edges tested several.
-    walks_pay: bool,
-    /// Whether the pairs that got no run of their own have had one together.
-    has_packed_pairs: bool,
+    /// The runs with ranked pauses so far.
+    ranked: u32,
     /// The number of edges that were forgotten, until a run has shown them with fewer frames.
     pub forgotten: u32,
     /// The program has threads and child processes.
@@ -218,8 +215,7 @@ impl Schedules {
             quantum: None,
             made: 0,
             random: 0,
-            walks_pay: true,
-            has_packed_pairs: false,
+            ranked: 0,
             forgotten: 0,
             has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
             has_try_lock_edges: first.tries_locks,
@@ -231,14 +227,14 @@ impl Schedules {
         self.ablated != Some(rule)
     }
 
-    /// The schedules that may test a single edge or pair, of which the effort allows this many.
+    /// The schedules that may test a single edge, of which the effort allows this many.
     fn singles(&self, allowed: u32) -> u32 {
-        if self.uses(Rule::EdgePairs) { allowed } else { 0 }
+        if self.uses(Rule::SingleEdges) { allowed } else { 0 }
     }
 
-    /// Leaves out this many of the fixed schedules.
-    pub fn skip(&mut self, fixed: u32) {
-        self.made = fixed;
+    /// Leaves out this many schedules.
+    pub fn skip(&mut self, count: u32) {
+        self.made = count;
     }
 
     /// The number of schedules made so far.
@@ -256,52 +252,66 @@ impl Schedules {
         self.own.iter().map(OwnEdges::frontier).chain([&self.frontier])
     }
 
-    /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge or pair.
+    /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge.
     pub fn has_tests(&self, singles: u32) -> bool {
-        if !self.uses(Rule::EdgeTests) {
-            return self.made < FIXED;
-        }
-        let singles = self.singles(singles);
-        let own = self.own.as_ref().is_some_and(|own| own.has_tests(singles));
-        own || self.forgotten > 0
-            || self.made < FIXED
+        let has_tests = self.own.as_ref().is_some_and(OwnEdges::has_tests)
+            || self.forgotten > 0
             || self.frontier.open() > 0
             || self.uses(Rule::EdgesToFree) && self.frontier.has_edges_to_free()
-            || self.made < singles && self.frontier.has_pairs()
-            || self.has_pairs_to_pack(singles)
-    }
-
-    fn has_pairs_to_pack(&self, singles: u32) -> bool {
-        singles > FIXED && !self.has_packed_pairs && self.frontier.has_new_pairs()
+            || self.made < self.singles(singles) && self.frontier.has_singles();
+        self.made < FIXED || has_tests && self.uses(Rule::EdgeTests)
     }
 
     /// The next schedule.
     pub fn next(&mut self, singles: u32) -> Schedule {
-        let fixed = [(1, Rule::Newest), (2, Rule::ShortSlices), (3, Rule::Abreast)];
-        self.made += u32::from(self.ablated.is_some_and(|rule| fixed.contains(&(self.made, rule))));
-        let (number, singles, tests_edges) = (self.made, self.singles(singles), self.uses(Rule::EdgeTests));
-        self.made += 1;
-        let own = self.own.as_mut().filter(|_| number >= FIXED && tests_edges);
-        if let Some(test) = own.and_then(|own| own.next(singles, self.frontier.open() > 0)) {
-            let mut schedule = self.schedule(number, Base::Fifo, test);
-            schedule.reversals.frames = FULL_STACK;
-            return schedule;
+        match self.made {
+            0 => self.schedule(Base::Fifo, Test::default()),
+            // A paused thread rarely holds a lock that another one tries.
+            3 if self.has_try_lock_edges && self.uses(Rule::ShortSlices) => self.short_slices(),
+            made if made < OPENING || made % 2 == 0 => self.ranked(),
+            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
         }
-        let (base, test) = match number {
-            1 => (Base::Newest, Test::default()),
-            0 | 2 => (Base::Fifo, Test::default()),
-            3 => (Base::Abreast, Test::default()),
-            _ if !tests_edges => self.next_random(),
-            _ => self.next_test(singles).unwrap_or_else(|| self.next_random()),
-        };
-        self.schedule(number, base, test)
     }
 
-    /// A random schedule, whatever tests are left.
+    fn ranked(&mut self) -> Schedule {
+        self.ranked += 1;
+        let is_newest = self.ranked % 2 == 1 && self.uses(Rule::Newest);
+        let test = self.uses(Rule::RankedPauses).then(|| self.frontier.test_ranked());
+        let mut schedule = self.schedule(
+            if is_newest { Base::Newest } else { Base::Fifo },
+            test.unwrap_or_default(),
+        );
+        schedule.quantum.get_or_insert(self.slice(MIN_PARALLEL_SLICE));
+        schedule
+    }
+
+    fn short_slices(&mut self) -> Schedule {
+        Schedule {
+            quantum: Some(self.slice(SHORT_SLICE.into())),
+            ..self.schedule(Base::Fifo, Test::default())
+        }
+    }
+
+    /// The shortest time slice that gives a run no more than [`MAX_SWITCHES`].
+    fn slice(&self, least: u64) -> u32 {
+        u32::try_from((self.policies.steps / MAX_SWITCHES).max(least)).unwrap_or(u32::MAX)
+    }
+
+    /// A random schedule without pauses, whatever tests are left.
     pub fn random(&mut self) -> Schedule {
-        let (base, test) = self.next_random();
-        self.made += 1;
-        self.schedule(self.made, base, test)
+        let number = self.random;
+        self.random += 1;
+        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
+        let tenths = SWITCH_TENTHS[(number / 2) as usize % SWITCH_TENTHS.len()];
+        let base = match number % 4 {
+            1 if steps <= MAX_SWITCHES => Base::Surw {
+                seed,
+                counts: self.policies.counts.clone(),
+            },
+            3 if steps <= MAX_SWITCHES => Base::Pos { seed },
+            _ => self.walk(self.switch * tenths / 10),
+        };
+        self.schedule(base, Test::default())
     }
 
     /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
@@ -311,19 +321,15 @@ impl Schedules {
         } else {
             self.walk(self.switch / 8)
         };
-        self.made += 1;
-        self.schedule(
-            self.made,
-            base,
-            Test {
-                sources,
-                ..Test::default()
-            },
-        )
+        let test = Test {
+            sources,
+            ..Test::default()
+        };
+        self.schedule(base, test)
     }
 
-    fn schedule(&mut self, number: u32, base: Base, test: Test) -> Schedule {
-        let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE.into());
+    fn schedule(&mut self, base: Base, test: Test) -> Schedule {
+        self.made += 1;
         Schedule {
             base,
             reversals: Reversals {
@@ -333,9 +339,7 @@ impl Schedules {
                 ..self.reversals.clone()
             },
             test,
-            quantum: (number == 2)
-                .then(|| u32::try_from(short_slice).unwrap_or(u32::MAX))
-                .or(self.quantum),
+            quantum: self.quantum,
             has_long_waits: false,
             has_fork_edges: self.has_fork_edges,
             has_try_lock_edges: self.has_try_lock_edges,
@@ -343,39 +347,22 @@ impl Schedules {
         }
     }
 
-    fn next_test(&mut self, singles: u32) -> Option<(Base, Test)> {
-        let open = self.frontier.open();
-        if (open == 0 || self.made % 4 == 3)
-            && self.uses(Rule::EdgesToFree)
-            && let Some(test) = self.frontier.test_edge_to_free()
-        {
-            return Some((Base::Fifo, test));
+    fn next_test(&mut self, singles: u32) -> Option<Schedule> {
+        if !self.uses(Rule::EdgeTests) {
+            return None;
         }
-        if open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
-            // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
-            return Some((self.walk(self.switch / 8), self.frontier.test_all()));
+        let is_open = self.frontier.open() > 0;
+        if let Some(test) = self.own.as_mut().and_then(|own| own.next(is_open)) {
+            let mut schedule = self.schedule(Base::Fifo, test);
+            schedule.reversals.frames = FULL_STACK;
+            return Some(schedule);
         }
-        let may_pack = self.has_pairs_to_pack(singles);
+        let is_turn_of_free = (!is_open || self.made % 4 == 3) && self.uses(Rule::EdgesToFree);
         let frontier = &mut self.frontier;
-        let test = match frontier.test_source(true) {
-            None if self.made > singles && may_pack => {
-                self.has_packed_pairs = true;
-                Some(frontier.test_new_pairs())
-            }
-            None if self.made > singles => None,
-            // The three kinds take turns.
-            None => {
-                let kinds = [
-                    Frontier::test_alone,
-                    Frontier::test_pair,
-                    Frontier::test_overlap,
-                    Frontier::test_pair,
-                ];
-                (0..kinds.len()).find_map(|next| kinds[(self.made as usize + next) % kinds.len()](frontier))
-            }
-            test => test,
-        };
-        Some((Base::Fifo, test?))
+        let test = (is_turn_of_free.then(|| frontier.test_edge_to_free()).flatten())
+            .or_else(|| frontier.test_source(true))
+            .or_else(|| (self.made < singles).then(|| frontier.test_alone())?)?;
+        Some(self.schedule(Base::Fifo, test))
     }
 
     /// A random walk that switches with this probability, or less in a long run.
@@ -385,29 +372,6 @@ impl Schedules {
             seed: self.rng.bits(),
             switch: switch.clamp(1, most),
         }
-    }
-
-    fn next_random(&mut self) -> (Base, Test) {
-        let number = self.random;
-        self.random += 1;
-        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
-        let tenths = SWITCH_TENTHS[(number / 4) as usize % SWITCH_TENTHS.len()];
-        let base = match number % 8 {
-            1 | 3 | 5 | 7 => self.walk(self.switch / 8),
-            2 if steps <= MAX_SWITCHES => Base::Surw {
-                seed,
-                counts: self.policies.counts.clone(),
-            },
-            6 if steps <= MAX_SWITCHES => Base::Pos { seed },
-            _ => self.walk(self.switch * tenths / 10),
-        };
-        let mut test = Test::default();
-        if number % 2 == 1 && self.uses(Rule::SampledPauses) {
-            let sampled = self.frontier.locations().filter(|_| self.rng.chance(1, SAMPLED_EDGES));
-            test.sources = sampled.collect();
-            test.length = PAUSE_LENGTHS[(number / 2) as usize % PAUSE_LENGTHS.len()];
-        }
-        (base, test)
     }
 
     /// Takes in the run of a schedule. Returns the number of new edges.
@@ -428,12 +392,8 @@ impl Schedules {
             }
             return 1;
         }
-        let (open, tested) = (self.frontier.open(), self.frontier.tested().count());
         let new = self.frontier.observe(&schedule.test, &processes);
         self.forgotten = 0;
-        if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
-            self.walks_pay = tested + 1 < self.frontier.tested().count();
-        }
         // Edges are too many if they outnumber the runs that may test a single one. Four tested ones count as one, since their tests are lost too.
         let edges = self.frontier.untested().count() + self.frontier.tested().count() / 4;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
@@ -441,7 +401,7 @@ impl Schedules {
             if self.has_full_stacks() {
                 self.own = OwnEdges::of(&schedule.test, run);
             }
-            (self.reversals.frames, self.walks_pay) = (frames, true);
+            self.reversals.frames = frames;
             self.forgotten = self.frontier.locations().count() as u32;
             self.frontier.restart();
         }

@@ -12,8 +12,7 @@ use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
 use deadheat_wire::weak::{Choices, Weak};
 
-/// The runs that a variation has before the search goes on without it: `tso` before `c11`, wake-ups in a program without stale reads, and
-/// stale reads where no load could have one.
+/// The runs that a variation has before the search goes on without it: `tso` before `c11`, and stale reads where no load could have one.
 const TRIAL: u32 = SAMPLE / 2;
 /// The probabilities of a stale read, in 1/1024, which alternate. 0 stands for about [`FEW`] stale reads in a run.
 const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
@@ -104,8 +103,7 @@ impl StaleReads {
         let may_wait = traits
             .can_vary_wake_ups
             .is_some_and(|has_atomics| has_atomics || context.first.wakes);
-        let is_wanted =
-            (traits.can_read_stale || may_wait && self.runs < TRIAL) && !view.has_failure && !view.has_harmful_race;
+        let is_wanted = (traits.can_read_stale || may_wait) && !view.has_failure && !view.has_harmful_race;
         is_wanted && !is_barren && view.stale_failure_on_x86.is_none() && self.runs < wanted(context)
     }
 
@@ -114,7 +112,8 @@ impl StaleReads {
         let seed = Rng::new(settings.seed ^ u64::from(number) << 32 ^ u64::from(is_tso) << 31).bits();
         let max_switch = (1024 * MAX_SWITCHES / steps).clamp(1, 1024) as u32;
         let switch = SWITCHES[number as usize % SWITCHES.len()].min(max_switch);
-        let is_c11 = !is_tso && settings.memory_model == MemoryModel::C11;
+        // Without stale reads the models do not differ, and the runs follow the edge search's pauses as they do under `tso`.
+        let is_c11 = !is_tso && context.traits.can_read_stale && settings.memory_model == MemoryModel::C11;
         // Each pattern first gets the two orders in which threads run without preemption.
         let is_first_round = number / BATCH < PATTERNS.len() as u32;
         let base = match number % BATCH {
@@ -146,7 +145,7 @@ impl StaleReads {
         Item::StaleReads {
             varies_wake_ups: is_due && context.traits.can_vary_wake_ups.is_some(),
             scope: context.scope,
-            schedule: test.cloned().unwrap_or_else(|| Schedule::of(base)),
+            schedule: test.map_or_else(|| Schedule::of(base), |test| test.with_seed(seed)),
             weak: Weak {
                 model: match settings.memory_model {
                     MemoryModel::C11 if is_tso => MemoryModel::Tso,

@@ -8,7 +8,7 @@
 use crate::lingering::Lingering;
 use crate::racing::Meetings;
 use crate::{
-    Abreast, Answer, Cause, CycleDirected, CycleParameters, Deviation, Deviations, Enabled, Fifo, Newest,
+    Answer, Cause, CycleDirected, CycleParameters, Deviation, Deviations, Enabled, Fifo, Newest,
     Overtaken, Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Search, Stale, Surw,
     Turn,
 };
@@ -22,11 +22,6 @@ pub enum Kind {
     /// [`Fifo`].
     Fifo {
         /// A thread loses the turn after so many scheduling points in a row; 0: never for that reason.
-        quantum: u32,
-    },
-    /// [`Abreast`].
-    Abreast {
-        /// Of the schedule in between, see [`Fifo`].
         quantum: u32,
     },
     /// [`Newest`].
@@ -100,7 +95,6 @@ pub enum Kind {
 enum One {
     Fifo(Fifo),
     Newest(Newest),
-    Abreast(Abreast),
     Random(Random),
     RaceDirected(RaceDirected),
     CycleDirected(CycleDirected),
@@ -135,13 +129,11 @@ impl AnyPolicy {
             | Kind::Stale { seed }
             | Kind::RaceDirected(Parameters { seed, .. }) => Lingering::drawn(seed),
             Kind::Newest { .. } => Some(Lingering::despite_yields()),
-            Kind::Abreast { .. } => Some(Lingering::always()),
             _ => None,
         };
         let one = match kind {
             Kind::Fifo { quantum } => One::Fifo(Fifo::new(quantum)),
             Kind::Newest { quantum } => One::Newest(Newest::new(quantum)),
-            Kind::Abreast { quantum } => One::Abreast(Abreast::new(quantum)),
             Kind::Random { seed, switch } => One::Random(Random::alone(seed, switch)),
             Kind::RaceDirected(parameters) => One::RaceDirected(RaceDirected::new(pair.clone(), parameters)),
             Kind::CycleDirected(parameters) => One::CycleDirected(CycleDirected::new(parameters)),
@@ -201,7 +193,7 @@ impl AnyPolicy {
         let base = || match &self.one {
             One::Deviations(policy) => Some(policy.spare_after(step, 1)),
             One::Newest(policy) if policy.is_eager() => None,
-            One::Fifo(turns) | One::Newest(Newest { turns, .. }) | One::Abreast(Abreast { turns, .. }) => Some(turns.spare()[0]),
+            One::Fifo(turns) | One::Newest(Newest { turns, .. }) => Some(turns.spare()[0]),
             _ => None,
         };
         match &self.search {
@@ -216,7 +208,6 @@ impl AnyPolicy {
         let base_decides = self.search.as_mut().is_none_or(|search| search.passed_loads(count));
         if let One::Fifo(turns)
         | One::Newest(Newest { turns, .. })
-        | One::Abreast(Abreast { turns, .. })
         | One::Deviations(Deviations { fifo: turns, .. }) = &mut self.one
             && is_asked
             && base_decides
@@ -259,7 +250,7 @@ impl AnyPolicy {
     /// Whether the policy may let a timed wait run out while another thread can run. If not, entries with
     /// `timeout` need be listed only when there are no others.
     pub fn wants_timeouts(&self) -> bool {
-        !matches!(self.one, One::Fifo(_) | One::Newest(_) | One::Abreast(_))
+        !matches!(self.one, One::Fifo(_) | One::Newest(_))
             || self.search.as_ref().is_some_and(|search| search.intervenes())
     }
 
@@ -268,7 +259,6 @@ impl AnyPolicy {
             One::RaceDirected(policy) => policy.choose(q),
             One::Fifo(policy) => policy.choose(q),
             One::Newest(policy) => policy.choose(q),
-            One::Abreast(policy) => policy.choose(q),
             One::Random(policy) => policy.choose(q),
             One::CycleDirected(policy) => policy.choose(q),
             One::Pct(policy) => policy.choose(q),
@@ -364,7 +354,6 @@ impl One {
         match self {
             One::Fifo(policy) => policy.stays(step, next),
             One::Newest(policy) => policy.stays(step, next),
-            One::Abreast(policy) => policy.stays(step, next),
             One::Random(policy) => policy.stays(step, next),
             One::RaceDirected(policy) => policy.stays(step, next),
             One::CycleDirected(policy) => policy.stays(step, next),

@@ -5,7 +5,7 @@
 //! no threads, no clock, no I/O, no unsafe; the same questions and the same seed give the same answers, so a
 //! run is named by its policy and seed.
 //!
-//! One policy a file: [`Fifo`], [`Newest`], [`Abreast`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
+//! One policy a file: [`Fifo`], [`Newest`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
 //! [`CycleDirected`] (DeadlockFuzzer's), [`Replay`], [`Deviations`]; [`Search`] is a layer over them;
 //! [`AnyPolicy`] is the one that a plan asks for. [`RacingPair`] has the paper's algorithm 2.
 #![no_std]
@@ -13,7 +13,6 @@
 
 extern crate alloc;
 
-mod abreast;
 mod any;
 mod cycle_directed;
 mod deviations;
@@ -35,7 +34,6 @@ mod spin;
 mod stale;
 mod surw;
 
-pub use abreast::Abreast;
 pub use any::{AnyPolicy, Kind};
 pub use cycle_directed::{CycleDirected, CycleParameters};
 pub use deviations::{Deviation, Deviations};

@@ -13,6 +13,7 @@
 mod edges;
 mod follow;
 mod pause;
+mod ranks;
 mod turns;
 
 use crate::{Cause, Enabled, Question};
@@ -38,8 +39,8 @@ const LIBRARY_CALLS: u64 = 1 << 62;
 struct Pending {
     touch: Touch,
     location: u64,
-    /// The thread is to be paused before it.
-    pause: bool,
+    /// The thread is to be paused before it, with this rank.
+    pause: Option<u64>,
     test: Test,
     is_try_lock: bool,
 }
@@ -54,6 +55,8 @@ struct Progress {
     pending: Option<Pending>,
     /// The object of the last operation.
     last: u64,
+    /// The same, where an unlock counts too.
+    previous: u64,
 }
 
 /// Scheduling points that the running thread has passed without the policy.
@@ -166,7 +169,7 @@ impl Search {
     pub(crate) fn needs(&self) -> Option<Vec<ThreadId>> {
         let next = self.follower.next_threads();
         let may_pause = |thread: ThreadId| self.ends_prefix(thread);
-        let pending = |t: &Progress| t.pending.is_some_and(|pending| pending.pause);
+        let pending = |t: &Progress| t.pending.is_some_and(|pending| pending.pause.is_some());
         let pauses = self.pauses.paused().is_some()
             || next.iter().copied().any(may_pause)
             || self.pauses.has_sources() && self.threads.iter().any(pending);
@@ -247,7 +250,7 @@ impl Search {
             let points = self.threads.get(self.running.index())?.points;
             return Some(self.follower.spare(self.running, points).try_into().unwrap_or(u32::MAX));
         }
-        if self.pauses.has_sources() || self.pauses.paused().is_some() {
+        if self.pauses.watches_all() {
             return None;
         }
         base()
@@ -304,40 +307,43 @@ impl Search {
                 None => {}
             }
         }
-        if self.pauses.paused().is_none() {
-            let thread = base(q);
-            let wanted = self.progress(thread).pending.is_some_and(|pending| pending.pause);
-            if !wanted || q.entry(thread).is_none_or(|e| e.timeout) {
+        loop {
+            let Some(thread) = self.choose_beside_paused(q, &mut base) else {
+                return base(q);
+            };
+            if q.entry(thread).is_none_or(|e| e.timeout) || !self.may_pause(thread) {
                 return thread;
             }
             self.pause(thread, q.step, None);
         }
-        self.choose_beside_paused(q, base)
     }
 
-    fn choose_beside_paused(&mut self, q: &Question<'_>, mut base: impl FnMut(&Question<'_>) -> ThreadId) -> ThreadId {
+    fn may_pause(&mut self, thread: ThreadId) -> bool {
+        let pending = self.progress(thread).pending;
+        pending.is_some_and(|pending| self.pauses.may_begin(&pending))
+    }
+
+    /// The next thread, unless one whose pause has ended cannot run.
+    fn choose_beside_paused(
+        &mut self,
+        q: &Question<'_>,
+        mut base: impl FnMut(&Question<'_>) -> ThreadId,
+    ) -> Option<ThreadId> {
         let Some(paused) = self.pauses.paused() else {
-            return base(q);
+            return Some(base(q));
         };
-        self.progress(q.running);
-        if let Some(pending) = &mut self.threads[q.running.index()].pending
-            && self.pauses.hold(q.running, pending)
-        {
-            pending.pause = false;
-        }
-        let may_run = |e: &&Enabled| e.thread != paused && Some(e.thread) != self.pauses.held();
+        let may_run = |e: &&Enabled| !self.pauses.holds(e.thread);
         let others: Vec<Enabled> = q.enabled.iter().filter(may_run).copied().collect();
         let beside = Question { enabled: &others, ..*q };
         let at_operation = self.progress(q.running).pending.is_some();
         match self.pauses.wait(&beside, at_operation) {
-            Wait::Others => base(&beside),
-            Wait::Run(thread) => thread,
+            Wait::Others => Some(base(&beside)),
+            Wait::Run(thread) => Some(thread),
             Wait::Over(test) => {
                 if let Some(pending) = &mut self.progress(paused).pending {
                     pending.test = test;
                 }
-                self.pauses.go_on_with_held(q.step);
-                if q.entry(paused).is_some() { paused } else { base(q) }
+                q.entry(paused).map(|_| paused)
             }
         }
     }
@@ -355,9 +361,7 @@ impl Search {
         }
         self.running = to;
         // The runtime overrides the policy for a thread that starves.
-        if self.pauses.paused() == Some(to) || self.pauses.held() == Some(to) {
-            self.pauses.cancel();
-        }
+        self.pauses.cancel(to);
         self.execute(to);
     }
 
@@ -402,11 +406,24 @@ impl Search {
             true => (self.special_touch(next), self.tried.take()),
             false => (Touch::of(next).or_else(|| self.announced.take()), None),
         };
+        let object = match next {
+            Operation::Release(_, object) => Some(object.address),
+            _ => touch.map(|touch| touch.object),
+        };
+        let previous = object.map(|object| core::mem::replace(&mut self.progress(self.running).previous, object));
         let Some(touch) = touch.filter(|_| self.observes) else {
             return;
         };
         let Some(location) = location() else { return };
-        let pause = !self.follower.is_active() && self.pauses.selects(location);
+        let is_window = match next {
+            Operation::Acquire(ObjectKind::Condition | ObjectKind::Futex, _) => true,
+            // All state of the kernel counts as one object.
+            Operation::External => false,
+            _ => touch.writes && previous == Some(touch.object),
+        };
+        let pause = (!self.follower.is_active())
+            .then(|| self.pauses.select(location, is_window))
+            .flatten();
         self.progress(self.running).pending = Some(Pending {
             touch,
             location,
@@ -452,16 +469,13 @@ impl Search {
             location: pending.location,
             slice,
         };
-        if let Some(overtaken) = self.pauses.executed(pending.touch, pending.location) {
-            self.edges.reversed(overtaken);
-        }
+        self.pauses
+            .executed(pending.touch, |overtaken| self.edges.reversed(overtaken));
         self.edges.executed(occurrence, pending.touch, pending.test);
         if pending.is_try_lock {
             let object = self.unlocks_of(pending.touch.object);
             let touch = Touch { object, writes: true };
-            if let Some(overtaken) = self.pauses.executed(touch, pending.location) {
-                self.edges.reversed(overtaken);
-            }
+            self.pauses.executed(touch, |overtaken| self.edges.reversed(overtaken));
             self.edges.follows(occurrence, touch);
         }
     }
@@ -477,9 +491,9 @@ impl Search {
 
     fn pause(&mut self, thread: ThreadId, step: u64, edge: Option<Edge>) {
         if let Some(pending) = &mut self.progress(thread).pending {
-            pending.pause = false;
-            let pending = *pending;
-            self.pauses.begin(thread, pending, step, edge);
+            let operation = *pending;
+            pending.pause = None;
+            self.pauses.begin(thread, operation, step, edge);
         }
     }
 }

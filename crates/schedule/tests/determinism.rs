@@ -18,7 +18,6 @@ fn kinds(seed: u64) -> [Kind; 7] {
         Kind::Fifo { quantum: 0 },
         Kind::Fifo { quantum: 3 },
         Kind::Newest { quantum: 3 },
-        Kind::Abreast { quantum: 3 },
         Kind::Random { seed, switch: 200 },
         directed(1024, 100),
         directed(200, 2),

@@ -123,7 +123,7 @@ proptest! {
         pauses: bool,
         base in 0..3usize,
     ) {
-        let kinds = [Kind::Fifo { quantum }, Kind::Newest { quantum }, Kind::Abreast { quantum }];
+        let kinds = [Kind::Fifo { quantum }, Kind::Newest { quantum }];
         let mut policy = AnyPolicy::from_plan(kinds[base].clone(), RacingPair::default());
         if let Some(lengths) = lengths {
             let sources = if pauses { vec![LOCATION] } else { Vec::new() };

@@ -351,6 +351,7 @@ pub enum Policy {
     /// `Fifo`, but that a new or woken thread comes first.
     Newest,
     /// `Fifo`, but that each thread lets the others go first before the first lock that it takes.
+    /// Only programs with a layout up to 26 have this policy. Later ones take it for `Fifo`.
     Abreast,
     /// `Fifo`, but that who comes to this place is held back until others were at the same object from elsewhere.
     /// Only programs with a layout up to 25 have this policy. Later ones take it for `Fifo`.

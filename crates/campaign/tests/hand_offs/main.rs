@@ -22,34 +22,39 @@ use std::collections::BTreeSet;
 const PROGRAMS: u64 = 300;
 const FIFO: Kind = Kind::Fifo { quantum: 0 };
 
-fn run_test(program: &Program, base: Kind, test: &Test) -> Execution {
+fn run_test(program: &Program, base: Kind, test: &Test, seed: u64) -> Execution {
     let reversals = Reversals {
         sources: test.sources.clone(),
         length: test.length,
         frames: 1,
+        seed,
         ..Reversals::default()
     };
     let prefix = test.prefixes.first().map(|(_, prefix)| prefix.clone());
     run(program, base, prefix.unwrap_or_default(), &reversals)
 }
 
-/// The runs of a search that tests every occurrence of every edge, without any random schedule.
+/// The runs of a search that tests every edge, and then has ranked pauses until twenty schedules have shown no new race.
 fn search(program: &Program) -> Vec<Execution> {
-    let (mut frontier, mut runs) = (Frontier::default(), Vec::new());
-    let mut fixed = [
-        FIFO,
-        Kind::Newest { quantum: 0 },
-        Kind::Fifo { quantum: 2 },
-        Kind::Abreast { quantum: 0 },
-    ]
-    .into_iter();
-    loop {
-        let next = fixed.next().map(|base| (base, Test::default()));
-        let next = next.or_else(|| Some((FIFO, frontier.test_source(false).or_else(|| frontier.test_pair())?)));
-        let Some((base, test)) = next else { break };
-        let execution = run_test(program, base, &test);
+    let (mut frontier, mut runs, mut races, mut quiet) = (Frontier::default(), Vec::new(), BTreeSet::new(), 0);
+    for seed in 0.. {
+        let (base, test) = match frontier.test_source(false) {
+            Some(test) => (FIFO, test),
+            None if seed == 0 => (FIFO, Test::default()),
+            None if quiet == 20 => break,
+            None if seed % 2 == 0 => (FIFO, frontier.test_ranked()),
+            None => (Kind::Newest { quantum: 0 }, frontier.test_ranked()),
+        };
+        let execution = run_test(program, base, &test, seed);
         assert!(test.prefixes.is_empty() || execution.observed.reached, "{program:?}");
-        frontier.observe(&test, &[(ProcessName::FIRST, &execution.observed)]);
+        let known = races.len();
+        races.extend(execution.reads_from.clone());
+        let edges = frontier.observe(&test, &[(ProcessName::FIRST, &execution.observed)]);
+        quiet = if edges > 0 || races.len() > known {
+            0
+        } else {
+            20.min(quiet + 1)
+        };
         runs.push(execution);
     }
     assert_eq!(frontier.untested().count(), 0, "{program:?}");
@@ -78,7 +83,7 @@ fn no_reachable_race_is_resolved_as_a_hand_off() {
 fn recorded_time_slices_repeat_the_run() {
     for seed in 0..PROGRAMS / 5 {
         let program = generate(seed);
-        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &Test::default());
+        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &Test::default(), 0);
         let prefix = Prefix {
             slices: first.observed.slices.clone(),
             reverse: None,
@@ -87,6 +92,10 @@ fn recorded_time_slices_repeat_the_run() {
             prefixes: vec![(ProcessName::FIRST, prefix)],
             ..Test::default()
         };
-        assert_eq!(run_test(&program, FIFO, &test).observed, first.observed, "seed {seed}");
+        assert_eq!(
+            run_test(&program, FIFO, &test, 0).observed,
+            first.observed,
+            "seed {seed}"
+        );
     }
 }

@@ -94,7 +94,7 @@ fn count_connection(fd: c_int, address: *const c_void) {
 unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) -> c_int {
     connections::connects();
     count_connection(fd, address);
-    point(Operation::External);
+    before_transfer(fd);
     tells(t, fd);
     sends_to(t, address, len);
     // SAFETY: the caller's address; flags are put back.
@@ -218,6 +218,12 @@ interpose! {
     fn accept4(t; fd: c_int, address: *mut c_void, len: *mut u32, flags: c_int) -> c_int {
         connection(fd, reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)))
     } recorded { crate::os::invocation::note_accepted(fd) }
+    // A connection is refused if it comes first.
+    fn listen(t; fd: c_int, backlog: c_int) -> c_int {
+        before_transfer(fd);
+        kernel_edges::used(t, fd);
+        c_result(sys!(libc::SYS_listen, fd, backlog)) as c_int
+    }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
         shuts_down(t, fd);

@@ -42,9 +42,8 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             let search = search.with_try_lock_edges(third.has_try_lock_edges);
             return base.searching(search.with_only_call_edges(third.schedules_calls));
         }
-        Policy::Fifo | Policy::Delayed { .. } => Kind::Fifo { quantum: plan.quantum },
+        Policy::Fifo | Policy::Delayed { .. } | Policy::Abreast => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },
-        Policy::Abreast => Kind::Abreast { quantum: plan.quantum },
         Policy::Random { seed, switch } => Kind::Random {
             seed: *seed,
             switch: *switch,

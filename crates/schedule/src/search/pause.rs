@@ -1,11 +1,13 @@
 //! Pauses a thread before an operation so that other threads can reach the object first.
 //!
-//! Unless pauses overlap, one thread is paused at a time, so when no other thread can run, the pause is not the reason. Threads that poll or
+//! A test of edges pauses one thread at a time, so when no other thread can run, the pause is not the reason. A run with
+//! [ranks](super::ranks) pauses several, and then resumes the one with the lowest rank. Threads that poll or
 //! sleep may be waiting for the paused one. Each pause therefore waits for a few operations, yields and sleeps only,
 //! and draws on an allowance of about one baseline run for more. That bounds a run at a small multiple of its length.
 
 use super::Pending;
 use super::edges::{Test, Touch};
+use super::ranks::Ranks;
 use crate::held_back::{BOUNDED_SPIN, VAIN_SPINS};
 use crate::{Cause, Question, Rng};
 use alloc::vec::Vec;
@@ -28,17 +30,20 @@ const SLEEPS_PER_RUN: u32 = 64;
 /// Virtual nanoseconds between the first and the last of one pause: a program that polls until its own time-out must
 /// not fail because of the pause.
 const MAX_SLEEP: u64 = 500_000_000;
+/// The most threads that are paused at once.
+const MAX_PAUSED: usize = 8;
+/// One in this many ranked pauses ends once the thread is overtaken, since a long pause skips the values that the object has meanwhile.
+const SHORT_PAUSES: u64 = 8;
 
 #[derive(Clone, Copy, Debug)]
 struct Pause {
     thread: ThreadId,
     operation: Pending,
+    rank: u64,
     /// It ends once the thread is overtaken.
     is_short: bool,
     /// The thread that followed the operation in the recorded run.
     reader: Option<ThreadId>,
-    /// The location of the operation to wait for; any if `None`.
-    target: Option<u64>,
     /// The scheduling point at which the pause began.
     since: u64,
     /// The latest scheduling point at which it was decided whether the pause goes on.
@@ -67,11 +72,10 @@ pub(super) struct Pauses {
     sources: Vec<u64>,
     /// How often a thread has reached each source.
     arrivals: Vec<u64>,
-    length: PauseLength,
+    ranks: Option<Ranks>,
     rng: Rng,
-    current: Option<Pause>,
-    /// The thread whose pause comes next.
-    held: Option<(ThreadId, Pending)>,
+    /// The pause that ends next is the last.
+    paused: Vec<Pause>,
     points_left: u64,
     yields_left: u64,
     sleeps_left: u32,
@@ -84,10 +88,9 @@ impl Pauses {
         Pauses {
             arrivals: alloc::vec![0; reversals.sources.len()],
             sources: reversals.sources.clone(),
-            length: reversals.length,
+            ranks: (reversals.length == PauseLength::Ranked).then(Ranks::default),
             rng: Rng::new(reversals.seed),
-            current: None,
-            held: None,
+            paused: Vec::new(),
             points_left: reversals.patience.0.saturating_add(EXTRA_POINTS),
             yields_left: reversals.patience.1.saturating_add(EXTRA_YIELDS),
             sleeps_left: SLEEPS_PER_RUN,
@@ -97,20 +100,40 @@ impl Pauses {
 
     #[inline]
     pub fn has_sources(&self) -> bool {
-        !self.sources.is_empty()
+        !self.sources.is_empty() || self.ranks.is_some()
     }
 
+    /// Whether a pause may begin or end at any operation, even one at a hot location.
+    #[inline]
+    pub fn watches_all(&self) -> bool {
+        !self.paused.is_empty() || self.ranks.as_ref().map_or(!self.sources.is_empty(), Ranks::watches_all)
+    }
+
+    /// The thread whose pause ends next.
     #[inline]
     pub fn paused(&self) -> Option<ThreadId> {
-        self.current.map(|pause| pause.thread)
+        self.paused.last().map(|pause| pause.thread)
     }
 
-    /// Whether a thread that reaches this location is to be paused: always at first, then with probability dense / n.
+    pub fn holds(&self, thread: ThreadId) -> bool {
+        self.paused.iter().any(|pause| pause.thread == thread)
+    }
+
+    /// The rank of the pause for a thread that reaches this location, if it gets one.
     #[inline]
-    pub fn selects(&mut self, location: u64) -> bool {
-        self.has_sources() && self.selects_source(location)
+    pub fn select(&mut self, location: u64, is_window: bool) -> Option<u64> {
+        match &mut self.ranks {
+            Some(ranks) => ranks.draw(
+                &mut self.rng,
+                location,
+                is_window,
+                self.sources.binary_search(&location).is_ok(),
+            ),
+            None => (!self.sources.is_empty() && self.selects_source(location)).then_some(0),
+        }
     }
 
+    /// A test pauses at a source always at first, and then with probability dense / n.
     fn selects_source(&mut self, location: u64) -> bool {
         let Ok(at) = self.sources.binary_search(&location) else {
             return false;
@@ -121,13 +144,12 @@ impl Pauses {
     }
 
     pub fn begin(&mut self, thread: ThreadId, operation: Pending, step: u64, edge: Option<Edge>) {
-        self.current = Some(Pause {
+        let pause = Pause {
             thread,
             operation,
-            is_short: self.length == PauseLength::Shortest
-                || self.length == PauseLength::Mixed && self.rng.chance(1, 2),
+            rank: operation.pause.unwrap_or(0),
+            is_short: self.ranks.is_some() && self.rng.chance(1, SHORT_PAUSES),
             reader: edge.map(|edge| edge.reader),
-            target: edge.map(|edge| edge.target),
             since: step,
             until: step,
             yields: 0,
@@ -135,13 +157,21 @@ impl Pauses {
             first_deadline: None,
             overtaken: false,
             due: false,
-        });
+        };
+        self.paused.insert(0, pause);
+        self.sort();
     }
 
-    /// Ends the pause without a decision. It is charged like any other, or each pause could last as long again.
-    pub fn cancel(&mut self) {
-        self.held = None;
-        if let Some(pause) = self.current.take() {
+    fn sort(&mut self) {
+        self.paused
+            .sort_by_key(|pause| (pause.due, core::cmp::Reverse(pause.rank)));
+    }
+
+    /// Ends a thread's pause, if it has one, without a decision. It is charged like any other, or each pause could last as long again.
+    #[inline]
+    pub fn cancel(&mut self, thread: ThreadId) {
+        if let Some(at) = self.paused.iter().position(|pause| pause.thread == thread) {
+            let pause = self.paused.remove(at);
             self.charge(&pause);
         }
     }
@@ -155,67 +185,54 @@ impl Pauses {
             .saturating_sub(pause.yields.saturating_sub(FREE_YIELDS));
     }
 
-    pub fn held(&self) -> Option<ThreadId> {
-        self.held.map(|(thread, _)| thread)
-    }
-
+    /// Whether a thread that has reached `next` is to be paused now.
     #[inline]
-    fn may_hold(&self, pause: &Pause, next: &Pending) -> bool {
-        let is_other_source = next.pause && next.location != pause.operation.location;
-        self.length == PauseLength::Overlapping && is_other_source && self.held.is_none()
-    }
-
-    /// Holds a thread that has reached `next` during a pause, if pauses overlap there. Returns whether it does.
-    pub fn hold(&mut self, thread: ThreadId, next: &Pending) -> bool {
-        let holds = self.current.is_some_and(|pause| self.may_hold(&pause, next));
-        self.held = self.held.or(holds.then_some((thread, *next)));
-        holds
-    }
-
-    /// A pause is over, so that of the held thread begins.
-    pub fn go_on_with_held(&mut self, step: u64) {
-        if let Some((thread, operation)) = self.held.take() {
-            self.begin(thread, operation, step, None);
-        }
+    pub fn may_begin(&self, next: &Pending) -> bool {
+        next.pause.is_some() && self.paused.len() < if self.ranks.is_some() { MAX_PAUSED } else { 1 }
     }
 
     /// Whether a pause may begin or end where the running thread has reached `next`.
     #[inline]
     pub fn needs_decision(&self, step: u64, next: Option<&Pending>) -> bool {
-        match &self.current {
-            Some(pause) => {
-                next.is_some_and(|next| pause.due || self.may_hold(pause, next)) || self.is_overdue(pause, step)
+        let may_end = |pause: &Pause| pause.due && next.is_some() || self.is_overdue(pause, step);
+        next.is_some_and(|next| self.may_begin(next)) || self.paused.last().is_some_and(may_end)
+    }
+
+    /// Another thread executes an operation. `reversed` gets the location of each paused operation that it is the first to overtake.
+    #[inline]
+    pub fn executed(&mut self, touch: Touch, mut reversed: impl FnMut(u64)) {
+        let mut is_due = false;
+        for pause in &mut self.paused {
+            if !pause.overtaken && pause.operation.touch.conflicts(touch) {
+                (pause.overtaken, pause.due, is_due) = (true, pause.is_short, is_due || pause.is_short);
+                reversed(pause.operation.location);
             }
-            None => next.is_some_and(|next| next.pause),
+        }
+        if is_due {
+            self.sort();
         }
     }
 
-    /// Another thread executes an operation. Returns the paused operation's location if this is the first to overtake it.
-    #[inline]
-    pub fn executed(&mut self, touch: Touch, location: u64) -> Option<u64> {
-        let pause = self.current.as_mut().filter(|p| p.operation.touch.conflicts(touch))?;
-        pause.due |= pause.is_short && pause.target.is_none_or(|target| target == location);
-        (!core::mem::replace(&mut pause.overtaken, true)).then_some(pause.operation.location)
-    }
-
-    /// `q` lists the threads other than the paused one. `at_operation`: the running thread has reached an operation on
+    /// `q` lists the threads that are not paused. `at_operation`: the running thread has reached an operation on
     /// an object.
     pub fn wait(&mut self, q: &Question<'_>, at_operation: bool) -> Wait {
-        let Some(mut pause) = self.current.take() else {
+        let Some(mut pause) = self.paused.pop() else {
             return Wait::Others;
         };
         pause.until = q.step;
         let wait = self.decide(&mut pause, q, at_operation);
         match wait {
+            // Ranked pauses overlap, so they are charged only if the other threads have kept running, as pollers do.
+            Wait::Over(_) if self.ranks.is_some() && (pause.due || q.enabled.iter().all(|e| e.timeout)) => {}
             Wait::Over(_) => self.charge(&pause),
-            _ => self.current = Some(pause),
+            _ => self.paused.push(pause),
         }
         wait
     }
 
     fn decide(&mut self, pause: &mut Pause, q: &Question<'_>, at_operation: bool) -> Wait {
-        // The held thread may be why nobody else can run.
-        let is_valid = self.held.is_none();
+        // Another paused thread may be why nobody else can run. It also goes before any sleeper.
+        let is_valid = self.paused.is_empty();
         let over = |test| match pause.overtaken {
             true => Wait::Over(Test::Reversed),
             false => Wait::Over(if is_valid { test } else { Test::None }),
@@ -236,7 +253,7 @@ impl Pauses {
             return self.preferred(pause, q).map_or(Wait::Others, Wait::Run);
         }
         let sleeper = q.oldest(|e| e.timeout).and_then(|thread| q.entry(thread));
-        if let Some(sleeper) = sleeper.filter(|_| pause.sleeps < SLEEPS_PER_PAUSE && self.sleeps_left > 0)
+        if let Some(sleeper) = sleeper.filter(|_| is_valid && pause.sleeps < SLEEPS_PER_PAUSE && self.sleeps_left > 0)
             && sleeper
                 .stamp
                 .saturating_sub(*pause.first_deadline.get_or_insert(sleeper.stamp))
@@ -249,13 +266,9 @@ impl Pauses {
         over(Test::Exhausted)
     }
 
-    /// A short pause runs the recorded reader first. A long one runs it last, so that third threads act in between.
+    /// The recorded reader runs last, so that third threads act in between.
     fn preferred(&self, pause: &mut Pause, q: &Question<'_>) -> Option<ThreadId> {
         let reader = pause.reader?;
-        if pause.is_short {
-            pause.reader = None;
-            return q.entry(reader).filter(|e| !e.timeout).map(|e| e.thread);
-        }
         if q.cause == Cause::Point && q.can_go_on() {
             return None;
         }
@@ -281,36 +294,63 @@ impl Pauses {
 mod tests {
     use super::*;
 
-    /// How many of a hundred pauses end as soon as another thread has used the object.
-    fn short_pauses(length: PauseLength) -> usize {
-        let mut pauses = Pauses::new(&Reversals {
-            length,
-            ..Reversals::default()
-        });
-        let operation = Pending {
-            touch: Touch {
-                object: 64,
-                writes: true,
-            },
-            location: 1,
-            pause: false,
+    fn operation(object: u64, rank: u64) -> Pending {
+        Pending {
+            touch: Touch { object, writes: true },
+            location: object,
+            pause: Some(rank),
             test: Test::None,
             is_try_lock: false,
-        };
-        let is_short = |step: &u64| {
-            pauses.begin(ThreadId::MAIN, operation, *step, None);
-            pauses.executed(operation.touch, 3);
-            pauses.needs_decision(*step, Some(&operation))
-        };
-        (0..100).filter(is_short).count()
+        }
+    }
+
+    fn pauses(length: PauseLength) -> Pauses {
+        Pauses::new(&Reversals {
+            length,
+            ..Reversals::default()
+        })
     }
 
     #[test]
-    fn one_run_can_have_pauses_of_both_lengths() {
-        assert_eq!(
-            [PauseLength::Longest, PauseLength::Shortest].map(short_pauses),
-            [0, 100]
-        );
-        assert!((25..75).contains(&short_pauses(PauseLength::Mixed)));
+    fn threads_resume_by_rank_and_only_the_last_pause_shows_that_an_edge_is_forced() {
+        let mut pauses = pauses(PauseLength::Ranked);
+        for (thread, rank) in [(1, 5), (2, 9), (3, 2)] {
+            pauses.begin(ThreadId(thread), operation(thread.into(), rank), 0, None);
+        }
+        let nobody = Question {
+            step: 1,
+            running: ThreadId::MAIN,
+            cause: Cause::Blocked,
+            enabled: &[],
+        };
+        let ends = [(); 3].map(|()| {
+            (
+                pauses.paused().unwrap().0,
+                matches!(pauses.wait(&nobody, false), Wait::Over(Test::Exhausted)),
+            )
+        });
+        assert_eq!(ends, [(3, false), (1, false), (2, true)]);
+    }
+
+    #[test]
+    fn only_some_ranked_pauses_end_when_the_thread_is_overtaken() {
+        let short_pauses = |length| {
+            let (mut pauses, overtaking) = (
+                pauses(length),
+                Pending {
+                    pause: None,
+                    ..operation(64, 0)
+                },
+            );
+            let is_short = |_: &u64| {
+                pauses.cancel(ThreadId::MAIN);
+                pauses.begin(ThreadId::MAIN, operation(64, 0), 0, None);
+                pauses.executed(overtaking.touch, drop);
+                pauses.needs_decision(0, Some(&overtaking))
+            };
+            (0..100).filter(is_short).count()
+        };
+        assert_eq!(short_pauses(PauseLength::Longest), 0);
+        assert!((4..25).contains(&short_pauses(PauseLength::Ranked)));
     }
 }

@@ -74,10 +74,10 @@ pub(super) fn try_candidates(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// The baseline runs make a search more exact. A test with a price gets them only if they take a small part of its share.
+/// The baseline runs make a search more exact. A test with a price gets them only when it needs them, or has other processes or connections.
 pub(super) fn afford_baseline(hunter: &mut Hunter<'_>) -> Flow {
     let is_closed = hunter.runner.baseline.is_closed();
-    let can_wait = hunter.purse.left().is_some() && hunter.first.is_costly() && is_closed;
+    let can_wait = hunter.purse.left().is_some() && is_closed;
     // These runs are not cut. A test with other processes or connections needs several, and a native one, which counts nothing.
     let runs = if is_closed { 1 } else { FIFO_RUNS as Cost };
     let expected = hunter.first.summary.counts.plain_cost().saturating_mul(runs);
@@ -100,7 +100,7 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 }
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// One more detection run lets woken threads go first. It never finds a lock busy, so a program that tries locks gets a third.
+/// One more detection run lets woken threads go first, and has pauses. It rarely finds a lock busy, so a program that tries locks gets a third.
 pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let first = &hunter.first.summary;
     let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
@@ -113,7 +113,7 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
         Scope::Whole
     };
     let lock_step = first.tries_locks.then(|| (Schedule::lock_step(), overlap));
-    for (schedule, scope) in [(Schedule::woken_first(first), Scope::Whole)]
+    for (schedule, scope) in [(Schedule::second(&hunter.settings, first), Scope::Whole)]
         .into_iter()
         .chain(lock_step)
     {
@@ -129,7 +129,11 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
 fn add_unordered_pairs(hunter: &mut Hunter<'_>, schedule: &Schedule, scope: Scope) -> Flow {
     hunter.go_on(true, "detecting")?;
     let (runner, begun) = (&hunter.runner, Instant::now());
-    let plan = schedule.apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
+    let mut plan = schedule.apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
+    if scope == Scope::Whole {
+        // Threads that spin beside each other can make this run many times as long as the first.
+        plan.extension.second.max_steps = 2 * hunter.first.summary.counts.steps + Scope::LONG_STEPS;
+    }
     // The conflicts that earlier runs have flagged are candidates already.
     let mut examined = Examined::default();
     examined.add(&Vec::from_iter(hunter.searches.flagged.iter().copied()));

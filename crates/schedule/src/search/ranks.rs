@@ -1,0 +1,74 @@
+//! Chooses the operations before which a run with [ranked pauses](deadheat_model::search::PauseLength::Ranked) pauses a thread.
+//!
+//! A pause tests a place only if other threads still have work to do, so each pause hides the places that follow it. Pauses are
+//! therefore rare, and go where bugs are likely. Atomicity violations and lost wake-ups need a pause in a *window*: before a thread
+//! waits, or before it changes the object of its previous operation again. The first operations at a location get the longest pauses,
+//! since the many later ones have other chances.
+//!
+//! The weights were chosen on the tuning half of the corpus. Equal weights for all operations lose a quarter of the bugs that need a search.
+
+use crate::Rng;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+
+/// The unit of probabilities, and the range of the random part of a rank.
+const SCALE: u64 = 1024;
+/// The operations at one location before its pauses thin out.
+const DENSE_OPERATIONS: u64 = 16;
+/// After this many operations, the runtime may pass those at hot locations without asking.
+const WATCHED_OPERATIONS: u64 = 1 << 16;
+
+/// See the module.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ranks {
+    /// The operations so far at each location.
+    counts: HashMap<u64, u64, FxBuildHasher>,
+    operations: u64,
+}
+
+impl Ranks {
+    /// The rank of the pause before an operation, if it gets one. A higher rank waits for the lower ones.
+    pub fn draw(&mut self, rng: &mut Rng, location: u64, is_window: bool, is_untested: bool) -> Option<u64> {
+        let count = self.counts.entry(location).or_default();
+        (*count, self.operations) = (*count + 1, self.operations + 1);
+        let (chance, least_rank) = match (is_window, is_untested) {
+            (false, false) => (32, 0),
+            (false, true) => (200, 256),
+            (true, false) => (400, 512),
+            (true, true) => (700, 1024),
+        };
+        let is_paused = rng.chance(chance * DENSE_OPERATIONS, SCALE * DENSE_OPERATIONS.max(*count));
+        is_paused.then(|| least_rank + rng.below(SCALE) / *count)
+    }
+
+    /// Whether the run must still report every operation.
+    #[inline]
+    pub fn watches_all(&self) -> bool {
+        self.operations < WATCHED_OPERATIONS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec::Vec;
+
+    #[test]
+    fn windows_and_untested_edges_get_more_pauses() {
+        let pauses = |(is_window, is_untested)| {
+            let (mut ranks, mut rng) = (Ranks::default(), Rng::new(1));
+            (0..1000)
+                .filter_map(|location| ranks.draw(&mut rng, location, is_window, is_untested))
+                .count()
+        };
+        let counts = [(false, false), (false, true), (true, false), (true, true)].map(pauses);
+        assert!(counts[0] > 0 && counts.is_sorted() && counts[3] < 1000, "{counts:?}");
+    }
+
+    #[test]
+    fn the_pauses_of_a_long_loop_thin_out_but_do_not_end() {
+        let (mut ranks, mut rng) = (Ranks::default(), Rng::new(1));
+        let rounds = Vec::from_iter((0..100_000).filter(|_| ranks.draw(&mut rng, 7, true, true).is_some()));
+        assert!(rounds.len() < 200 && rounds.last() > Some(&50_000), "{rounds:?}");
+    }
+}
