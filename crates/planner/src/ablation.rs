@@ -32,7 +32,7 @@ pub enum Rule {
     Beginning,
     /// The pauses of the opening and of the runs like it.
     RankedPauses,
-    /// Every second of those runs prefers the newest thread.
+    /// The runs that prefer the newest thread.
     Newest,
     /// The schedule with short time slices, for programs that try locks.
     ShortSlices,

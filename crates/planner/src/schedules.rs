@@ -1,7 +1,8 @@
 //! The sequence of schedules of one search.
 //!
 //! The default schedule is followed by an *opening* of runs with ranked pauses, in which the newest and the oldest thread go first
-//! by turns. They pause most often at the edges that are still untested. After that, every second run tests the edges that are left, and then
+//! by turns. They pause most often at the edges that are still untested, and one run has no pauses.
+//! After that, every second run tests the edges that are left, and then
 //! single ones while runs are cheap. The others have ranked pauses again, or are random walks once no test is left.
 
 use crate::ablation::Rule;
@@ -13,6 +14,7 @@ use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
+use std::collections::BTreeSet;
 
 /// The schedules that every search has.
 pub const FIXED: u32 = 4;
@@ -25,7 +27,7 @@ pub const SHORT_SLICE: u32 = 2;
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
-/// The shortest time slice of a run with ranked pauses. A thread that polls uses up each of its slices.
+/// The shortest time slice of the opening's runs. A thread that polls uses up each of its slices.
 const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
@@ -80,11 +82,17 @@ impl Schedule {
         }
     }
 
-    /// The second schedule of a search that follows this first run. New and woken threads go first, and any edge may get a pause.
-    pub fn second(settings: &Settings, first: &RunSummary) -> Schedule {
+    /// The schedules of the quick effort after this first run. New and woken threads go first in both, and the second has ranked pauses.
+    pub fn in_parallel(settings: &Settings, first: &RunSummary) -> [Schedule; 2] {
         let mut schedules = Schedules::new(settings, first, false);
-        schedules.observe(&Schedule::first(), first, 0);
-        schedules.ranked()
+        let sources = first.processes.iter().flat_map(|(_, observed)| &observed.edges);
+        let sources = BTreeSet::from_iter(sources.map(|edge| edge.source.location));
+        let mut without_pauses = schedules.sliced(Base::Newest, Test::default());
+        without_pauses.reversals.frames = 0;
+        [
+            without_pauses,
+            schedules.sliced(Base::Newest, Test::ranked(Vec::from_iter(sources))),
+        ]
     }
 
     /// The schedule in which threads take turns at every operation, so that their work overlaps.
@@ -266,6 +274,8 @@ impl Schedules {
     pub fn next(&mut self, singles: u32) -> Schedule {
         match self.made {
             0 => self.schedule(Base::Fifo, Test::default()),
+            // Workers that take turns overlap as on several cores. A pause would let one of them do all the work.
+            2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             // A paused thread rarely holds a lock that another one tries.
             3 if self.has_try_lock_edges && self.uses(Rule::ShortSlices) => self.short_slices(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
@@ -277,10 +287,14 @@ impl Schedules {
         self.ranked += 1;
         let is_newest = self.ranked % 2 == 1 && self.uses(Rule::Newest);
         let test = self.uses(Rule::RankedPauses).then(|| self.frontier.test_ranked());
-        let mut schedule = self.schedule(
+        self.sliced(
             if is_newest { Base::Newest } else { Base::Fifo },
             test.unwrap_or_default(),
-        );
+        )
+    }
+
+    fn sliced(&mut self, base: Base, test: Test) -> Schedule {
+        let mut schedule = self.schedule(base, test);
         schedule.quantum.get_or_insert(self.slice(MIN_PARALLEL_SLICE));
         schedule
     }

@@ -45,7 +45,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// The quick effort: a detection run, one or two that resemble native runs, and proofs of what they show.
+/// The quick effort: a detection run, two or three under other schedules, and proofs of what they show.
 /// A test whose earlier search `is_reused` needs only the first.
 pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused: bool) -> Done {
     let coverage = until_stopped(hunter, |hunter| {

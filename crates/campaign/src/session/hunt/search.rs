@@ -100,7 +100,7 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 }
 
 /// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// One more detection run lets woken threads go first, and has pauses. It rarely finds a lock busy, so a program that tries locks gets a third.
+/// Two more detection runs let woken threads go first. They rarely find a lock busy, so a program that tries locks gets another.
 pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     let first = &hunter.first.summary;
     let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
@@ -113,10 +113,8 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
         Scope::Whole
     };
     let lock_step = first.tries_locks.then(|| (Schedule::lock_step(), overlap));
-    for (schedule, scope) in [(Schedule::second(&hunter.settings, first), Scope::Whole)]
-        .into_iter()
-        .chain(lock_step)
-    {
+    let whole = Schedule::in_parallel(&hunter.settings, first).map(|schedule| (schedule, Scope::Whole));
+    for (schedule, scope) in whole.into_iter().chain(lock_step) {
         add_unordered_pairs(hunter, &schedule, scope)?;
         hunter.searches.scope = scope;
         prove(hunter)?;
