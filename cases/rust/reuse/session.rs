@@ -12,12 +12,12 @@ fn main() {
         thread::sleep(Duration::from_millis(20));
         let mut session = SESSION.lock().unwrap();
         *session = None;
-        *session = Some(Arc::new("guest")); // MAY(hunt:a) MAY(hunt:b) the lock hands the session over
+        *session = Some(Arc::new("guest")); // MAY(hunt:a) MAY(hunt:b) MAY(hunt:c) MAY(hunt:d) the lock hands the session over
     });
     let approved = {
         let s = current();
-        (*s == "owner").then(|| Arc::as_ptr(&s) as usize)
-    };
+        (*s == "owner").then(|| Arc::as_ptr(&s) as usize) // MAY(hunt:c) likewise
+    }; // MAY(hunt:d) likewise
     thread::sleep(Duration::from_millis(60));
     let now = current();
     if approved == Some(Arc::as_ptr(&now) as usize) {

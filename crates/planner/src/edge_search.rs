@@ -67,6 +67,8 @@ pub(crate) struct EdgeSearch {
     is_for_late_edges: bool,
     background: BTreeSet<u64>,
     background_runs: u32,
+    /// The default schedule has run again for a list of hand-offs, which the first run does not make.
+    has_repeated_first: bool,
     stopped: u32,
     operations_skipped: u64,
 }
@@ -95,6 +97,7 @@ impl EdgeSearch {
             is_for_late_edges,
             background: BTreeSet::new(),
             background_runs: 0,
+            has_repeated_first: false,
             stopped: u32::from(first.end == RunEnd::Stopped),
             operations_skipped: 0,
         };
@@ -318,7 +321,8 @@ impl Search for EdgeSearch {
             || !self.in_beginning.is_empty() && allowance.runs() == 1 && self.share() < MINOR_SHARE / 2.0;
         // A list takes several runs, so it waits while many edges are untested, or any in the opening.
         let must_wait = u64::from(self.untested()) > if made < OPENING { 0 } else { MANY_EDGES };
-        let lists = !is_tested && !must_wait && !context.view.has_hand_offs;
+        let repeats_first = !is_tested && !must_wait && allowance.is_cheap() && !self.has_repeated_first;
+        let lists = repeats_first || !is_tested && !must_wait && !context.view.has_hand_offs;
         let (scope, passes) = (self.scope, if lists { Passes::Ranked } else { Passes::ReadsFrom });
         let item = |schedule| Item::Detect {
             scope,
@@ -326,6 +330,10 @@ impl Search for EdgeSearch {
             passes,
             samples: !is_cheap || made < OPENING,
         };
+        if repeats_first {
+            self.has_repeated_first = true;
+            return vec![item(Schedule::first())];
+        }
         if made >= FIXED && self.has_background_tests() {
             self.background_runs += 1;
             let sources = self.background.iter().copied().collect();

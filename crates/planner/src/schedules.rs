@@ -13,6 +13,7 @@ use crate::own_code::OwnEdges;
 use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
+use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 use std::collections::BTreeSet;
 
@@ -45,6 +46,8 @@ pub struct Schedule {
     reversals: Reversals,
     quantum: Option<u32>,
     has_long_waits: bool,
+    /// No sleep or timeout expires during a pause.
+    skips_no_time: bool,
     has_fork_edges: bool,
     has_try_lock_edges: bool,
     /// Its edges are those between calls of the C library.
@@ -67,6 +70,7 @@ impl Schedule {
             reversals: Reversals::default(),
             quantum: None,
             has_long_waits: false,
+            skips_no_time: false,
             has_fork_edges: false,
             has_try_lock_edges: false,
             is_at_calls: false,
@@ -89,10 +93,12 @@ impl Schedule {
         let sources = BTreeSet::from_iter(sources.map(|edge| edge.source.location));
         let mut without_pauses = schedules.sliced(Base::Newest, Test::default());
         without_pauses.reversals.frames = 0;
-        [
-            without_pauses,
-            schedules.sliced(Base::Newest, Test::ranked(Vec::from_iter(sources))),
-        ]
+        // To examine a test's timing assumptions would cost many times the whole effort.
+        let with_pauses = Schedule {
+            skips_no_time: true,
+            ..schedules.sliced(Base::Newest, Test::ranked(Vec::from_iter(sources)))
+        };
+        [without_pauses, with_pauses]
     }
 
     /// The schedule in which threads take turns at every operation, so that their work overlaps.
@@ -165,6 +171,11 @@ impl Schedule {
         plan.extension.third.has_fork_edges = self.has_fork_edges;
         plan.extension.third.has_try_lock_edges = self.has_try_lock_edges;
         plan.extension.third.schedules_calls = self.is_at_calls;
+        if self.skips_no_time {
+            // The time that passes by work still counts as a stall.
+            plan.extension.third.overdue_ns = Some(0);
+            plan = plan.with_stall_limit(StallLimit { ns: 0, fast_steps: 0 });
+        }
         if self.has_long_waits {
             (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, 2 * Scope::LONG_STEPS);
         }
@@ -355,6 +366,7 @@ impl Schedules {
             test,
             quantum: self.quantum,
             has_long_waits: false,
+            skips_no_time: false,
             has_fork_edges: self.has_fork_edges,
             has_try_lock_edges: self.has_try_lock_edges,
             is_at_calls: false,

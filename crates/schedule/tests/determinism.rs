@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::tiny::oracle::conflicting;
 use crate::tiny::{Outcome, Program, by_the_paper, pair, run};
 
-fn kinds(seed: u64) -> [Kind; 7] {
+fn kinds(seed: u64) -> [Kind; 6] {
     let directed = |switch, postponements| {
         Kind::RaceDirected(deadheat_schedule::Parameters {
             switch,

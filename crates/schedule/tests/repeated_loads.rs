@@ -121,7 +121,7 @@ proptest! {
         lengths in proptest::option::of(vec(1..12u64, 0..8)),
         source in proptest::option::of(1..30u64),
         pauses: bool,
-        base in 0..3usize,
+        base in 0..2usize,
     ) {
         let kinds = [Kind::Fifo { quantum }, Kind::Newest { quantum }];
         let mut policy = AnyPolicy::from_plan(kinds[base].clone(), RacingPair::default());

@@ -7,7 +7,7 @@
 use super::{Minimiser, Showing};
 use crate::outcome::bad_end::BadEnd;
 use crate::outcome::log::Example;
-use crate::outcome::stall::{TOLERATED_NS, has_long_stall, stall_ms, stall_ns};
+use crate::outcome::stall::{TOLERATED_NS, has_long_stall, stall_ms, stall_ns, stall_size};
 use crate::run::{Run, RunError};
 use crate::verdict::failure::happened;
 use crate::verdict::judge::Judge;
@@ -33,7 +33,7 @@ impl Minimiser<'_> {
     ) -> Result<Option<Proof>, RunError> {
         let (showing, mut best) = (Showing::Ends(end.clone()), known);
         for Example { plan, run } in examples.iter().map(|example| &**example) {
-            let improves = |best: &Proof| stall_ms(run) < stall_ms(&best.run) && plan.extension.weak.is_none();
+            let improves = |best: &Proof| stall_size(run) < stall_size(&best.run) && plan.extension.weak.is_none();
             let limit = judge.stall_limit(run);
             // The same switches may do without the stall, where the policy that chose them takes another course.
             if !(self.stop)()

@@ -5,7 +5,7 @@
 
 use crate::outcome::Outcome;
 use crate::outcome::sign::{Sign, signs};
-use crate::outcome::stall::stall_ms;
+use crate::outcome::stall::stall_size;
 use crate::run::output::Output;
 use crate::run::{End, Run, plans};
 use deadheat_model::weak::MemoryModel;
@@ -56,7 +56,14 @@ impl Example {
         let hash = records.schedule_hash().unwrap_or(u64::MAX);
         match sign {
             Sign::Failure(..) => [Staleness::of(plan, &self.run) as u64, 0, 0],
-            Sign::Stall(..) => [plan.extension.weak.is_some().into(), stall_ms(&self.run), hash],
+            Sign::Stall(..) => {
+                let (ms, preemptions) = stall_size(&self.run);
+                [
+                    u64::from(plan.extension.weak.is_some()) << 63 | ms,
+                    preemptions as u64,
+                    hash,
+                ]
+            }
             // Heap blocks have no names in a detection run, and a plan that replays switches is as long as its run.
             Sign::Misuse(..) => {
                 let is_poor = !matches!(plan.mode, Mode::Confirm(_)) || matches!(plan.policy, Policy::Replay { .. });

@@ -34,6 +34,12 @@ pub fn stall_ms(run: &Run) -> u64 {
     (stall_ns(run).saturating_add(MILLISECOND / 2) / MILLISECOND).max(least)
 }
 
+/// The stall of a run in milliseconds, and its preemptions. Of two equal stalls, the one with fewer shows better whether the program has a gap.
+pub(crate) fn stall_size(run: &Run) -> (u64, usize) {
+    let preemptions = run.records.switches.decoded().filter(|switch| switch.preempts);
+    (stall_ms(run), preemptions.count())
+}
+
 /// Whether a run failed a check after a long stall.
 pub fn is_stalled_failure(run: &Run) -> bool {
     has_long_stall(run) && fails_check(run)
