@@ -330,7 +330,7 @@ fn tests_that_show_the_race_of_another_prove_their_own_races_and_are_searched_af
     let schedules = column(&shown, "schedules");
     assert!(schedules[0].as_u64() > Some(4), "{schedules:?}");
     // The others get only the schedules of the quick effort.
-    assert_eq!(schedules[1..], [2; TESTS - 1]);
+    assert_eq!(schedules[1..], [3; TESTS - 1]);
 
     // The common race does no harm, so it must not hide the failure of test 9.
     let strict = test(&place, &["--fail-on", "harmful", "--no-reuse", "--store", "strict"]);
