@@ -186,7 +186,10 @@ impl Frontier {
     fn resolve(&mut self, location: u64, status: Status) {
         if let Some(source) = self.sources.get_mut(&location) {
             source.status = source.status.max(status);
-            self.packed.extend(source.witness.take());
+            match source.witness.take() {
+                Some(witness) if self.preferred.contains(&location) => self.packed.push_front(witness),
+                witness => self.packed.extend(witness),
+            }
         }
     }
 

@@ -34,16 +34,22 @@ fn run_test(program: &Program, base: Kind, test: &Test, seed: u64) -> Execution 
     run(program, base, prefix.unwrap_or_default(), &reversals)
 }
 
-/// The runs of a search that tests every edge, and then has ranked pauses until twenty schedules have shown no new race.
+/// The runs of the edge search in a program whose runs are cheap. It ends when twenty schedules have shown no new edge or race.
 fn search(program: &Program) -> Vec<Execution> {
     let (mut frontier, mut runs, mut races, mut quiet) = (Frontier::default(), Vec::new(), BTreeSet::new(), 0);
     for seed in 0.. {
-        let (base, test) = match frontier.test_source(false) {
-            Some(test) => (FIFO, test),
-            None if seed == 0 => (FIFO, Test::default()),
-            None if quiet == 20 => break,
-            None if seed % 2 == 0 => (FIFO, frontier.test_ranked()),
-            None => (Kind::Newest { quantum: 0 }, frontier.test_ranked()),
+        let newest = Kind::Newest { quantum: 0 };
+        let (base, test) = match seed {
+            0 => (FIFO, Test::default()),
+            2 => (newest, Test::default()),
+            _ if quiet == 20 && frontier.open() == 0 && !frontier.has_singles() => break,
+            ..9 => (if seed % 2 == 1 { newest } else { FIFO }, frontier.test_ranked()),
+            _ if seed % 2 == 0 => (if seed % 4 == 0 { newest } else { FIFO }, frontier.test_ranked()),
+            _ => match frontier.test_source(true).or_else(|| frontier.test_alone()) {
+                Some(test) => (FIFO, test),
+                None if seed % 4 == 1 => (Kind::Pos { seed }, Test::default()),
+                None => (Kind::Random { seed, switch: 300 }, Test::default()),
+            },
         };
         let execution = run_test(program, base, &test, seed);
         assert!(test.prefixes.is_empty() || execution.observed.reached, "{program:?}");

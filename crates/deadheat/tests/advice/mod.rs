@@ -244,7 +244,12 @@ fn a_lock_that_leaves_the_failure_is_not_recommended() {
     rustc.args(["rustc", "-g", "-Copt-level=1", "--edition=2021", "vector.rs"]);
     assert!(rustc.current_dir(place.join(".")).status().unwrap().success());
     let (_, report) = place.run(&["hunt", "--budget", "10m", "./vector"]);
-    assert!(report.contains("F1 harmful") && advice(&report).is_empty(), "{report}");
+    // The program also has an atomicity violation between two calls of `next`, with advice of its own.
+    let race = report.split("\nF2 ").next().unwrap();
+    assert!(
+        race.contains("F1 harmful data race") && advice(race).is_empty(),
+        "{report}"
+    );
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn ten_thousand_polled_hand_offs_get_detection() {
     let options = ["hunt", "--effort", "quick", "--budget", "10m", "--timeout", "3m", "--"];
     let report = report(&place, &[&options[..], &[program.to_str().unwrap()]].concat()).unwrap();
     let stats = &report["stats"];
-    assert!(stats["schedules"] == 2 && stats["inconclusive"] == 0, "{stats}");
+    assert!(stats["schedules"] == 3 && stats["inconclusive"] == 0, "{stats}");
     assert_eq!(report["findings"].as_array().unwrap().len(), 0);
 }
 

@@ -151,7 +151,7 @@ fn functions_that_never_ran_together_are_listed_stored_and_merged() {
     );
     let coverage = &measured.json["stats"]["concurrency"];
     assert_eq!(coverage["measured"], 2);
-    assert_eq!(coverage["files"][0]["concurrent"], json!([10, 11]));
+    assert_eq!(coverage["files"][0]["concurrent"], json!([10, 11, 13]));
     for options in [&["--all"][..], &[]] {
         assert_eq!(&project.json("report", options).json["stats"]["concurrency"], coverage);
     }
