@@ -43,7 +43,7 @@ fn search(program: &Program) -> Vec<Execution> {
             0 => (FIFO, Test::default()),
             2 => (newest, Test::default()),
             _ if quiet == 20 && frontier.open() == 0 && !frontier.has_singles() => break,
-            ..9 => (if seed % 2 == 1 { newest } else { FIFO }, frontier.test_ranked()),
+            1 | 3..9 => (if seed % 2 == 1 { newest } else { FIFO }, frontier.test_ranked()),
             _ if seed % 2 == 0 => (if seed % 4 == 0 { newest } else { FIFO }, frontier.test_ranked()),
             _ => match frontier.test_source(true).or_else(|| frontier.test_alone()) {
                 Some(test) => (FIFO, test),
