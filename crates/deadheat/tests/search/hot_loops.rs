@@ -71,7 +71,7 @@ const QUICK: &[&str] = &["--effort", "quick"];
 #[test]
 fn a_correct_loop_needs_one_run_for_each_schedule() {
     let hunt = hunt("hot-correct", 200_000, [""; 3], QUICK);
-    assert_eq!((&hunt["stats"]["runs"], raced(&hunt).len()), (&2.into(), 0), "{hunt}");
+    assert_eq!((&hunt["stats"]["runs"], raced(&hunt).len()), (&3.into(), 0), "{hunt}");
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn items_that_wait_in_a_locked_queue_for_very_long_are_no_candidates() {
         if (id == 1) { assert(*item == n); free(item); }
     }"#;
     let hunt = hunt("hot-backlog", 1, ["", "", after], QUICK);
-    assert_eq!((&hunt["stats"]["runs"], raced(&hunt).len()), (&2.into(), 0), "{hunt}");
+    assert_eq!((&hunt["stats"]["runs"], raced(&hunt).len()), (&3.into(), 0), "{hunt}");
 }
 
 #[test]
