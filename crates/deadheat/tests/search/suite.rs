@@ -77,12 +77,12 @@ fn with_findings(report: &Value) -> Vec<usize> {
 const UNHURRIED: [&str; 4] = ["--effort", "normal", "--budget", "10m"];
 
 #[test]
-fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_in_code_that_other_tests_pass() {
+fn both_efforts_prove_the_race_and_the_failure_in_code_that_other_tests_pass() {
     let place = project("search-efforts", true);
     place.write("deadheat.toml", "effort = \"quick\"\n");
     let quick = test(&place, &[]);
-    assert_eq!(with_findings(&quick), [11]);
-    assert_eq!(column(&quick, "runs")[..11], [2; 11]);
+    assert_eq!(with_findings(&quick), [9, 11]);
+    assert_eq!(column(&quick, "runs")[..9], [3; 9]);
     assert_eq!(
         (&quick["stats"]["effort"], &quick["stats"]["complete"]),
         (&"quick".into(), &true.into())

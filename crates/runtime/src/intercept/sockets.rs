@@ -218,12 +218,6 @@ interpose! {
     fn accept4(t; fd: c_int, address: *mut c_void, len: *mut u32, flags: c_int) -> c_int {
         connection(fd, reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)))
     } recorded { crate::os::invocation::note_accepted(fd) }
-    // A connection is refused if it comes first.
-    fn listen(t; fd: c_int, backlog: c_int) -> c_int {
-        before_transfer(fd);
-        kernel_edges::used(t, fd);
-        c_result(sys!(libc::SYS_listen, fd, backlog)) as c_int
-    }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
         shuts_down(t, fd);
