@@ -253,9 +253,8 @@ int main() {
     assert!(correct["search"]["edges"].as_u64().unwrap() < 20, "{correct}");
 }
 
-/// The default effort misses this bug with most seeds (docs/limits.md).
 #[test]
-fn the_thorough_effort_sees_a_value_that_lasts_only_between_two_operations() {
+fn a_value_that_lasts_only_between_two_operations_is_seen_where_runs_are_costly() {
     const OBSERVER: &str = r#"
 #include <atomic>
 #include <cassert>
@@ -277,7 +276,7 @@ int main() {
 "#;
     let place = Place::new("search-observer");
     place.build_with("c++", "observer.cpp", OBSERVER, &["-O1", "-std=c++17"]);
-    let suite = report(&place, &["test", "--effort", "thorough", "./observer"]).unwrap();
+    let suite = report(&place, &["test", "./observer"]).unwrap();
     assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
 }
 
