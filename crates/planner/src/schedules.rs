@@ -151,7 +151,7 @@ impl Schedule {
         self.reversals.frames == FULL_STACK
     }
 
-    /// Whether it pauses threads in the default schedule.
+    /// Whether this schedule is the default one with pauses at given edges.
     pub fn tests_edges(&self) -> bool {
         self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
     }

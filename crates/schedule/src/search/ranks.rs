@@ -18,7 +18,7 @@ const DENSE_OPERATIONS: u64 = 16;
 /// After this many operations, the runtime may pass those at hot locations without asking.
 const WATCHED_OPERATIONS: u64 = 1 << 16;
 
-/// See the module.
+/// Counts the operations of a run, and draws a rank for each one that gets a pause.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ranks {
     /// The operations so far at each location.
