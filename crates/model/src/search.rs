@@ -80,7 +80,7 @@ pub enum PauseLength {
     /// Until no other thread can run.
     #[default]
     Longest,
-    /// Only stored plans have this length.
+    /// Until another thread has operated on the object and reaches its next operation.
     Shortest,
     /// Only stored plans have this length.
     Overlapping,

@@ -40,11 +40,13 @@ pub enum Rule {
     EdgesToFree,
     /// A run of its own for each other edge.
     SingleEdges,
+    /// Short pauses for pairs of a source and a target location.
+    Pairs,
 }
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 14] = [
+    pub const ALL: [(Rule, &str); 15] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -59,6 +61,7 @@ impl Rule {
         (Rule::ShortSlices, "short-slices"),
         (Rule::EdgesToFree, "edges-to-free"),
         (Rule::SingleEdges, "single-edges"),
+        (Rule::Pairs, "pairs"),
     ];
 
     /// The rule with this name.

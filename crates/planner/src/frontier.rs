@@ -5,12 +5,13 @@
 //! A test follows the schedule that showed the edge up to that point, so it reaches the edge however rare that schedule
 //! is, and then pauses at later occurrences too. One run carries the tests of all untested edges.
 //!
-//! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks.
+//! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks. So do [pairs of locations](crate::edge_pairs).
 //!
 //! A packed test hides the edges that directly follow its first pause, and an edge that matters only once is then tested in vain at a later
 //! occurrence. That is typical of a use after free. So an edge to a `free` always gets a run of its own, at the occurrence that showed it.
 
 use crate::edge_class::{EdgeClass, Origin};
+use crate::edge_pairs::EdgePairs;
 use crate::edge_search::EdgeCounts;
 use crate::effort::ATTEMPTS;
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
@@ -23,10 +24,10 @@ type Schedule = Arc<[(ProcessName, Vec<Slice>)]>;
 
 /// An edge in the run that showed it.
 #[derive(Clone, Debug)]
-struct Witness {
+pub(crate) struct Witness {
     schedule: Schedule,
     process: ProcessName,
-    edge: Edge,
+    pub edge: Edge,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,6 +78,7 @@ pub struct Frontier {
     /// The edges to a `free` that wait for their own run, and the sources of all such edges.
     before_free: VecDeque<Witness>,
     freed_sources: BTreeSet<u64>,
+    pub(crate) pairs: EdgePairs,
     /// Sources that need no test here.
     ignored: BTreeSet<u64>,
     /// Those of them that get a run of their own if one is left, until a run has shown them. Then they are `spare`.
@@ -117,7 +119,11 @@ impl Frontier {
         let schedule: Schedule = schedule.collect();
         let known = self.sources.len();
         let is_ordinary = |edge: &&Edge| edge.target != Edge::FREE;
+        let edges = processes.iter().flat_map(|(_, observed)| &observed.edges);
+        let is_new_order = self.pairs.add_order(edges.filter(is_ordinary));
         for (process, observed) in processes {
+            let prefix = test.prefixes.iter().find(|(name, _)| name == process);
+            let shared_slices = prefix.map_or(0, |(_, prefix)| prefix.slices.len().saturating_sub(1));
             let witness = |edge: &Edge| Witness {
                 schedule: schedule.clone(),
                 process: *process,
@@ -125,6 +131,10 @@ impl Frontier {
             };
             for edge in observed.edges.iter().filter(is_ordinary) {
                 self.add(witness(edge), observed);
+                if (edge.source.slice as usize) < observed.slices.len() && !self.ignored.contains(&edge.source.location)
+                {
+                    self.pairs.add(witness(edge), observed, is_new_order, shared_slices);
+                }
             }
             for edge in observed.edges.iter().filter(|edge| !is_ordinary(edge)) {
                 let (location, is_recorded) = (
@@ -140,9 +150,11 @@ impl Frontier {
             for source in &observed.sources {
                 self.occurrences += source.occurrences;
                 self.occurrences_tested += source.reversed + source.forced;
+                // A short pause does not show how far the other threads can go, so it is no full test.
+                let is_full = test.length != PauseLength::Shortest || self.is_tested(source.location);
                 // A source without occurrences came after all operations of other threads, which an earlier pause had let run.
                 let is_last = source.occurrences == 0 && self.releases.contains(&source.location);
-                if is_last || source.reversed > 0 {
+                if is_full && (is_last || source.reversed > 0) {
                     self.resolve(source.location, Status::Reversed);
                 } else if source.forced > 0 {
                     self.resolve(source.location, Status::Forced);
@@ -150,7 +162,7 @@ impl Frontier {
             }
         }
         let first = test.prefixes.iter().find_map(|(_, prefix)| prefix.reverse);
-        if let Some(edge) = first {
+        if let Some(edge) = first.filter(|_| test.length == PauseLength::Longest) {
             match processes.iter().any(|(_, observed)| observed.reached) {
                 true => self.resolve(edge.source.location, Status::Forced),
                 false => self.queue.push_back(edge.source.location),
@@ -193,6 +205,10 @@ impl Frontier {
         }
     }
 
+    fn is_tested(&self, location: u64) -> bool {
+        (self.sources.get(&location)).is_some_and(|source| source.status != Status::Untested)
+    }
+
     fn is_open(&self, location: u64) -> bool {
         let source = self.sources.get(&location);
         source.is_some_and(|source| source.status == Status::Untested && source.attempts < ATTEMPTS)
@@ -208,9 +224,9 @@ impl Frontier {
         !self.packed.is_empty()
     }
 
-    /// Whether some edge waits for a run of its own.
+    /// Whether some edge or pair of locations waits for a run of its own.
     pub fn has_singles(&self) -> bool {
-        self.has_packed() || !self.spare.is_empty()
+        self.has_packed() || !self.spare.is_empty() || !self.pairs.is_empty()
     }
 
     /// The test of the oldest untested edge; with `all`, of the other untested ones too.
@@ -251,6 +267,11 @@ impl Frontier {
     pub fn test_alone(&mut self) -> Option<Test> {
         let witness = self.packed.pop_front().or_else(|| self.spare.pop_front())?;
         Some(witness.own_test())
+    }
+
+    /// The test of the next pair of locations.
+    pub fn test_pair(&mut self) -> Option<Test> {
+        self.pairs.test_next()
     }
 
     /// Whether an edge to a `free` waits for its run.
@@ -313,7 +334,7 @@ impl Witness {
     }
 
     /// The schedule up to the edge's source. Other processes follow theirs for as long as they can.
-    fn prefixes(&self) -> Vec<(ProcessName, Prefix)> {
+    pub fn prefixes(&self) -> Vec<(ProcessName, Prefix)> {
         let prefix = |(process, slices): &(ProcessName, Vec<Slice>)| {
             let reverse = (*process == self.process).then_some(self.edge);
             let length = reverse.map_or(slices.len(), |edge| edge.source.slice as usize + 1);

@@ -11,6 +11,7 @@ mod access_edges;
 mod calls;
 mod directed;
 mod edge_class;
+mod edge_pairs;
 mod edge_search;
 mod effort;
 mod exhaustive;

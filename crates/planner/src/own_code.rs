@@ -3,7 +3,7 @@
 //! When there are too many edges, the search tells them apart by fewer stack frames. That merges the few edges of the
 //! user's code with those inside an async runtime or a thread pool, which use the same atomics and locks. So these edges
 //! keep their full stacks here, and each gets a run of its own after the merged ones are tested. A complete hunt needs those
-//! runs, however long they take.
+//! runs, however long they take. Only the tests of pairs depend on the price of a run.
 
 use crate::edge_class::Origin;
 use crate::frontier::{Frontier, Test};
@@ -21,6 +21,8 @@ pub struct OwnEdges {
     frontier: Frontier,
     /// Whether a location has a frame in the user's code.
     is_own: HashMap<u64, bool>,
+    /// Runs made for these edges.
+    made: u32,
 }
 
 impl OwnEdges {
@@ -54,17 +56,20 @@ impl OwnEdges {
         &self.frontier
     }
 
-    /// Whether a test is left.
-    pub fn has_tests(&self) -> bool {
-        self.frontier.open() > 0 || self.frontier.has_packed()
+    /// Whether a test is left. Only the first `single` may test a pair.
+    pub fn has_tests(&self, single: u32) -> bool {
+        self.frontier.open() > 0 || self.frontier.has_packed() || self.made < single && self.frontier.pairs.has_new()
     }
 
-    /// The next test. While `others_wait` for their first test, no edge has a second one.
-    pub fn next(&mut self, others_wait: bool) -> Option<Test> {
-        if !self.has_tests() || others_wait && self.frontier.open() == 0 {
+    /// The next test; `single` is as in [`OwnEdges::has_tests`]. While `others_wait` for their first test, no edge has a second one.
+    pub fn next(&mut self, single: u32, others_wait: bool) -> Option<Test> {
+        if !self.has_tests(single) || others_wait && self.frontier.open() == 0 {
             return None;
         }
-        self.frontier.test_source(true).or_else(|| self.frontier.test_alone())
+        self.made += 1;
+        let frontier = &mut self.frontier;
+        let test = frontier.test_source(true).or_else(|| frontier.test_alone());
+        test.or_else(|| frontier.test_pair())
     }
 }
 
@@ -99,7 +104,7 @@ mod tests {
         own.frontier
             .observe(&Test::default(), &[(ProcessName::default(), &observed)]);
         let mut tested = Vec::new();
-        while let Some(test) = own.next(false) {
+        while let Some(test) = own.next(0, false) {
             let source = |&location| Source {
                 location,
                 occurrences: 1,
@@ -116,5 +121,6 @@ mod tests {
         }
         assert_eq!(tested[0].len(), 40);
         assert_eq!(tested[1..], (1..=40).map(|location| vec![location]).collect::<Vec<_>>());
+        assert!(own.has_tests(42), "the pairs are left for a hunt that can afford them");
     }
 }

@@ -3,7 +3,8 @@
 //! The default schedule is followed by an *opening* of runs with ranked pauses, in which the newest and the oldest thread go first
 //! by turns. They pause most often at the edges that are still untested, and one run has no pauses.
 //! After that, every second run tests the edges that are left, and then
-//! single ones while runs are cheap. The others have ranked pauses again, or are random walks once no test is left.
+//! single edges and pairs while runs are cheap. Pairs that get no run of their own share one.
+//! The others have ranked pauses again, or are random walks once no test is left.
 
 use crate::ablation::Rule;
 use crate::effort::{MAX_RUNS, Settings};
@@ -201,6 +202,8 @@ pub struct Schedules {
     random: u32,
     /// The runs with ranked pauses so far.
     ranked: u32,
+    /// The pairs that get no run of their own have had their common one.
+    has_packed_pairs: bool,
     /// The number of edges that were forgotten, until a run has shown them with fewer frames.
     pub forgotten: u32,
     /// The program has threads and child processes.
@@ -235,6 +238,7 @@ impl Schedules {
             made: 0,
             random: 0,
             ranked: 0,
+            has_packed_pairs: false,
             forgotten: 0,
             has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
             has_try_lock_edges: first.tries_locks,
@@ -273,12 +277,20 @@ impl Schedules {
 
     /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge.
     pub fn has_tests(&self, singles: u32) -> bool {
-        let has_tests = self.own.as_ref().is_some_and(OwnEdges::has_tests)
+        let has_tests = self
+            .own
+            .as_ref()
+            .is_some_and(|own| own.has_tests(self.singles(singles)))
             || self.forgotten > 0
             || self.frontier.open() > 0
             || self.uses(Rule::EdgesToFree) && self.frontier.has_edges_to_free()
-            || self.made < self.singles(singles) && self.frontier.has_singles();
+            || self.made < self.singles(singles) && self.frontier.has_singles()
+            || self.has_pairs_to_pack(singles);
         self.made < FIXED || has_tests && self.uses(Rule::EdgeTests)
+    }
+
+    fn has_pairs_to_pack(&self, singles: u32) -> bool {
+        singles > FIXED && !self.has_packed_pairs && self.uses(Rule::Pairs) && self.frontier.pairs.has_new()
     }
 
     /// The next schedule.
@@ -378,17 +390,32 @@ impl Schedules {
             return None;
         }
         let is_open = self.frontier.open() > 0;
-        if let Some(test) = self.own.as_mut().and_then(|own| own.next(is_open)) {
+        if let Some(test) = self.own.as_mut().and_then(|own| own.next(singles, is_open)) {
             let mut schedule = self.schedule(Base::Fifo, test);
             schedule.reversals.frames = FULL_STACK;
             return Some(schedule);
         }
         let is_turn_of_free = (!is_open || self.made % 4 == 3) && self.uses(Rule::EdgesToFree);
-        let frontier = &mut self.frontier;
-        let test = (is_turn_of_free.then(|| frontier.test_edge_to_free()).flatten())
-            .or_else(|| frontier.test_source(true))
-            .or_else(|| (self.made < singles).then(|| frontier.test_alone())?)?;
+        let test = (is_turn_of_free.then(|| self.frontier.test_edge_to_free()).flatten())
+            .or_else(|| self.frontier.test_source(true))
+            .or_else(|| self.next_single(singles))?;
         Some(self.schedule(Base::Fifo, test))
+    }
+
+    /// The test of one edge or one pair, by turns. When no more of those are allowed, the pairs that are left get one test together.
+    fn next_single(&mut self, singles: u32) -> Option<Test> {
+        if self.made >= singles {
+            let packs = self.has_pairs_to_pack(singles);
+            self.has_packed_pairs |= packs;
+            return packs.then(|| self.frontier.pairs.test_new());
+        }
+        let (uses_pairs, frontier) = (self.uses(Rule::Pairs), &mut self.frontier);
+        let alone = (self.made % 4 == 1 || !uses_pairs)
+            .then(|| frontier.test_alone())
+            .flatten();
+        alone
+            .or_else(|| frontier.test_pair().filter(|_| uses_pairs))
+            .or_else(|| frontier.test_alone())
     }
 
     /// A random walk that switches with this probability, or less in a long run.

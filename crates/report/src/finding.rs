@@ -82,6 +82,9 @@ pub struct Finding {
     /// Further inputs under which its statements are suspicious, of those that were looked at: names in the store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<String>,
+    /// Those of `inputs` that have only predicted what another input has shown. Their own threads may well order the accesses.
+    #[serde(skip)]
+    pub predicting_inputs: BTreeSet<String>,
     /// Names of the tests that show it, in the report of a suite.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<String>,
@@ -389,6 +392,7 @@ impl Finding {
             harm: None,
             input: None,
             inputs: Vec::new(),
+            predicting_inputs: BTreeSet::new(),
             tests: Vec::new(),
             tries: 0,
             hits: 0,

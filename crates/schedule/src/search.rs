@@ -469,13 +469,15 @@ impl Search {
             location: pending.location,
             slice,
         };
-        self.pauses
-            .executed(pending.touch, |overtaken| self.edges.reversed(overtaken));
+        self.pauses.executed(pending.touch, pending.location, |overtaken| {
+            self.edges.reversed(overtaken)
+        });
         self.edges.executed(occurrence, pending.touch, pending.test);
         if pending.is_try_lock {
             let object = self.unlocks_of(pending.touch.object);
             let touch = Touch { object, writes: true };
-            self.pauses.executed(touch, |overtaken| self.edges.reversed(overtaken));
+            self.pauses
+                .executed(touch, pending.location, |overtaken| self.edges.reversed(overtaken));
             self.edges.follows(occurrence, touch);
         }
     }

@@ -17,15 +17,18 @@ pub fn each_once(all: BTreeMap<String, Finding>) -> Vec<Finding> {
     let mut all: Vec<Finding> = all.into_values().map(tidied).collect();
     let harms = |f: &&Finding| f.verdict == Verdict::Harmful && !f.accesses.is_empty();
     let races: Vec<Finding> = all.iter().filter(harms).cloned().collect();
-    let inputs = |f: &Finding| -> HashSet<String> {
-        let own = f.input.iter().map(|own| &own.id);
-        own.chain(&f.inputs).cloned().collect()
-    };
+    let inputs = |finding: &Finding| HashSet::<String>::from_iter(showing_inputs(finding).cloned());
     let is_of = |end: &Finding, race: &Finding| {
         bad_end::is_laid(end, std::slice::from_ref(race)) && inputs(end).is_subset(&inputs(race))
     };
     all.retain(|end| !(bad_end::is_mere_end(end) && races.iter().any(|race| is_of(end, race))));
     all
+}
+
+/// The inputs that have shown the finding at its verdict, or all that have predicted an unproven one.
+pub(crate) fn showing_inputs(finding: &Finding) -> impl Iterator<Item = &String> {
+    let all = finding.input.iter().map(|own| &own.id).chain(&finding.inputs);
+    all.filter(|id| !finding.predicting_inputs.contains(*id))
 }
 
 /// Adds a finding to those known by their fingerprints.
@@ -42,8 +45,7 @@ pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
     all.insert(finding.fingerprint.clone(), finding);
 }
 
-/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted, unless it has only predicted
-/// what this one has shown: its own threads may well order the accesses.
+/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted.
 fn merged(first: Finding, second: Finding) -> Finding {
     let is_shown = |finding: &Finding| finding.counts_as() > Verdict::Suspected || finding.unproven.is_some();
     let rank = |finding: &Finding| {
@@ -59,11 +61,18 @@ fn merged(first: Finding, second: Finding) -> Finding {
     } else {
         (second, first)
     };
+    let others = Vec::from_iter(other.input.iter().map(|input| &input.id).chain(&other.inputs).cloned());
     if is_shown(&better) && !is_shown(&other) {
-        return better;
+        let is_predicting = |id: &&String| showing_inputs(&better).all(|showing| showing != *id);
+        let predicting = Vec::from_iter(others.iter().filter(is_predicting).cloned());
+        better.predicting_inputs.extend(predicting);
+    } else {
+        for id in showing_inputs(&other) {
+            better.predicting_inputs.remove(id);
+        }
+        better.predicting_inputs.extend(other.predicting_inputs);
     }
-    better.inputs.extend(other.input.map(|input| input.id));
-    better.inputs.extend(other.inputs);
+    better.inputs.extend(others);
     better.channel = better.channel.or(other.channel);
     if let (Some(origin), Some(other)) = (&mut better.origin, other.origin) {
         origin.commands.extend(other.commands);

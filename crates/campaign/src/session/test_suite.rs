@@ -223,8 +223,9 @@ pub(crate) fn tests_as_inputs(finding: &mut finding::Finding) {
 
 /// Turns the inputs of a merged finding back into the names of tests.
 pub(crate) fn name_tests(finding: &mut finding::Finding) {
-    let first = finding.input.take().map(|input| input.id);
-    finding.tests = first.into_iter().chain(finding.inputs.drain(..)).collect();
+    finding.tests = crate::findings::merge::showing_inputs(finding).cloned().collect();
+    (finding.input, finding.inputs) = (None, Vec::new());
+    finding.predicting_inputs.clear();
 }
 
 /// What keeps a suite from counting as tested.

@@ -22,45 +22,28 @@ use std::collections::BTreeSet;
 const PROGRAMS: u64 = 300;
 const FIFO: Kind = Kind::Fifo { quantum: 0 };
 
-fn run_test(program: &Program, base: Kind, test: &Test, seed: u64) -> Execution {
+fn run_test(program: &Program, base: Kind, test: &Test) -> Execution {
     let reversals = Reversals {
         sources: test.sources.clone(),
         length: test.length,
         frames: 1,
-        seed,
         ..Reversals::default()
     };
     let prefix = test.prefixes.first().map(|(_, prefix)| prefix.clone());
     run(program, base, prefix.unwrap_or_default(), &reversals)
 }
 
-/// The runs of the edge search in a program whose runs are cheap. It ends when twenty schedules have shown no new edge or race.
+/// The runs of a search that tests every occurrence of every edge, without any random schedule.
 fn search(program: &Program) -> Vec<Execution> {
-    let (mut frontier, mut runs, mut races, mut quiet) = (Frontier::default(), Vec::new(), BTreeSet::new(), 0);
-    for seed in 0.. {
-        let newest = Kind::Newest { quantum: 0 };
-        let (base, test) = match seed {
-            0 => (FIFO, Test::default()),
-            2 => (newest, Test::default()),
-            _ if quiet == 20 && frontier.open() == 0 && !frontier.has_singles() => break,
-            1 | 3..9 => (if seed % 2 == 1 { newest } else { FIFO }, frontier.test_ranked()),
-            _ if seed % 2 == 0 => (if seed % 4 == 0 { newest } else { FIFO }, frontier.test_ranked()),
-            _ => match frontier.test_source(true).or_else(|| frontier.test_alone()) {
-                Some(test) => (FIFO, test),
-                None if seed % 4 == 1 => (Kind::Pos { seed }, Test::default()),
-                None => (Kind::Random { seed, switch: 300 }, Test::default()),
-            },
-        };
-        let execution = run_test(program, base, &test, seed);
+    let (mut frontier, mut runs) = (Frontier::default(), Vec::new());
+    let mut fixed = [FIFO, Kind::Newest { quantum: 0 }, Kind::Fifo { quantum: 2 }].into_iter();
+    loop {
+        let next = fixed.next().map(|base| (base, Test::default()));
+        let next = next.or_else(|| Some((FIFO, frontier.test_source(false).or_else(|| frontier.test_pair())?)));
+        let Some((base, test)) = next else { break };
+        let execution = run_test(program, base, &test);
         assert!(test.prefixes.is_empty() || execution.observed.reached, "{program:?}");
-        let known = races.len();
-        races.extend(execution.reads_from.clone());
-        let edges = frontier.observe(&test, &[(ProcessName::FIRST, &execution.observed)]);
-        quiet = if edges > 0 || races.len() > known {
-            0
-        } else {
-            20.min(quiet + 1)
-        };
+        frontier.observe(&test, &[(ProcessName::FIRST, &execution.observed)]);
         runs.push(execution);
     }
     assert_eq!(frontier.untested().count(), 0, "{program:?}");
@@ -89,7 +72,7 @@ fn no_reachable_race_is_resolved_as_a_hand_off() {
 fn recorded_time_slices_repeat_the_run() {
     for seed in 0..PROGRAMS / 5 {
         let program = generate(seed);
-        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &Test::default(), 0);
+        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &Test::default());
         let prefix = Prefix {
             slices: first.observed.slices.clone(),
             reverse: None,
@@ -98,10 +81,6 @@ fn recorded_time_slices_repeat_the_run() {
             prefixes: vec![(ProcessName::FIRST, prefix)],
             ..Test::default()
         };
-        assert_eq!(
-            run_test(&program, FIFO, &test, 0).observed,
-            first.observed,
-            "seed {seed}"
-        );
+        assert_eq!(run_test(&program, FIFO, &test).observed, first.observed, "seed {seed}");
     }
 }

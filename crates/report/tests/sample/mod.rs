@@ -76,6 +76,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         harm: None,
         input: None,
         inputs: Vec::new(),
+        predicting_inputs: Default::default(),
         tests: Vec::new(),
         tries: 20,
         hits: 0,

@@ -44,6 +44,8 @@ struct Pause {
     is_short: bool,
     /// The thread that followed the operation in the recorded run.
     reader: Option<ThreadId>,
+    /// The location of the operation that a short pause waits for. Without one, any operation on the object ends it.
+    target: Option<u64>,
     /// The scheduling point at which the pause began.
     since: u64,
     /// The latest scheduling point at which it was decided whether the pause goes on.
@@ -73,6 +75,8 @@ pub(super) struct Pauses {
     /// How often a thread has reached each source.
     arrivals: Vec<u64>,
     ranks: Option<Ranks>,
+    /// All pauses are short.
+    are_short: bool,
     rng: Rng,
     /// The pause that ends next is the last.
     paused: Vec<Pause>,
@@ -88,7 +92,8 @@ impl Pauses {
         Pauses {
             arrivals: alloc::vec![0; reversals.sources.len()],
             sources: reversals.sources.clone(),
-            ranks: (reversals.length == PauseLength::Ranked).then(Ranks::default),
+            ranks: (reversals.length == PauseLength::Ranked).then(|| Ranks::new(reversals.sources.len())),
+            are_short: reversals.length == PauseLength::Shortest,
             rng: Rng::new(reversals.seed),
             paused: Vec::new(),
             points_left: reversals.patience.0.saturating_add(EXTRA_POINTS),
@@ -123,12 +128,10 @@ impl Pauses {
     #[inline]
     pub fn select(&mut self, location: u64, is_window: bool) -> Option<u64> {
         match &mut self.ranks {
-            Some(ranks) => ranks.draw(
-                &mut self.rng,
-                location,
-                is_window,
-                self.sources.binary_search(&location).is_ok(),
-            ),
+            Some(ranks) => {
+                let is_untested = self.sources.binary_search(&location).is_ok();
+                ranks.draw(&mut self.rng, location, is_window, is_untested)
+            }
             None => (!self.sources.is_empty() && self.selects_source(location)).then_some(0),
         }
     }
@@ -148,8 +151,9 @@ impl Pauses {
             thread,
             operation,
             rank: operation.pause.unwrap_or(0),
-            is_short: self.ranks.is_some() && self.rng.chance(1, SHORT_PAUSES),
+            is_short: self.are_short || self.ranks.is_some() && self.rng.chance(1, SHORT_PAUSES),
             reader: edge.map(|edge| edge.reader),
+            target: edge.map(|edge| edge.target),
             since: step,
             until: step,
             yields: 0,
@@ -200,12 +204,18 @@ impl Pauses {
 
     /// Another thread executes an operation. `reversed` gets the location of each paused operation that it is the first to overtake.
     #[inline]
-    pub fn executed(&mut self, touch: Touch, mut reversed: impl FnMut(u64)) {
+    pub fn executed(&mut self, touch: Touch, location: u64, mut reversed: impl FnMut(u64)) {
         let mut is_due = false;
-        for pause in &mut self.paused {
-            if !pause.overtaken && pause.operation.touch.conflicts(touch) {
-                (pause.overtaken, pause.due, is_due) = (true, pause.is_short, is_due || pause.is_short);
+        for pause in self
+            .paused
+            .iter_mut()
+            .filter(|pause| pause.operation.touch.conflicts(touch))
+        {
+            if !core::mem::replace(&mut pause.overtaken, true) {
                 reversed(pause.operation.location);
+            }
+            if pause.is_short && !pause.due && pause.target.is_none_or(|target| target == location) {
+                (pause.due, is_due) = (true, true);
             }
         }
         if is_due {
@@ -266,9 +276,13 @@ impl Pauses {
         over(Test::Exhausted)
     }
 
-    /// The recorded reader runs last, so that third threads act in between.
+    /// A short pause runs the recorded reader first. A long one runs it last, so that third threads act in between.
     fn preferred(&self, pause: &mut Pause, q: &Question<'_>) -> Option<ThreadId> {
         let reader = pause.reader?;
+        if pause.is_short {
+            pause.reader = None;
+            return q.entry(reader).filter(|e| !e.timeout).map(|e| e.thread);
+        }
         if q.cause == Cause::Point && q.can_go_on() {
             return None;
         }
@@ -345,12 +359,15 @@ mod tests {
             let is_short = |_: &u64| {
                 pauses.cancel(ThreadId::MAIN);
                 pauses.begin(ThreadId::MAIN, operation(64, 0), 0, None);
-                pauses.executed(overtaking.touch, drop);
+                pauses.executed(overtaking.touch, 3, drop);
                 pauses.needs_decision(0, Some(&overtaking))
             };
             (0..100).filter(is_short).count()
         };
-        assert_eq!(short_pauses(PauseLength::Longest), 0);
+        assert_eq!(
+            [PauseLength::Longest, PauseLength::Shortest].map(short_pauses),
+            [0, 100]
+        );
         assert!((4..25).contains(&short_pauses(PauseLength::Ranked)));
     }
 }

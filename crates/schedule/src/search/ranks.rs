@@ -24,18 +24,28 @@ pub(super) struct Ranks {
     /// The operations so far at each location.
     counts: HashMap<u64, u64, FxBuildHasher>,
     operations: u64,
+    /// The least chance of a pause at an untested edge, which gives a run with few of them about one such pause.
+    least_chance: u64,
 }
 
 impl Ranks {
+    /// The ranks of a run that knows of this many untested edges.
+    pub fn new(untested: usize) -> Ranks {
+        Ranks {
+            least_chance: SCALE / untested.max(1) as u64,
+            ..Ranks::default()
+        }
+    }
+
     /// The rank of the pause before an operation, if it gets one. A higher rank waits for the lower ones.
     pub fn draw(&mut self, rng: &mut Rng, location: u64, is_window: bool, is_untested: bool) -> Option<u64> {
         let count = self.counts.entry(location).or_default();
         (*count, self.operations) = (*count + 1, self.operations + 1);
         let (chance, least_rank) = match (is_window, is_untested) {
             (false, false) => (32, 0),
-            (false, true) => (200, 256),
+            (false, true) => (self.least_chance.max(200), 256),
             (true, false) => (400, 512),
-            (true, true) => (700, 1024),
+            (true, true) => (self.least_chance.max(700), 1024),
         };
         let is_paused = rng.chance(chance * DENSE_OPERATIONS, SCALE * DENSE_OPERATIONS.max(*count));
         is_paused.then(|| least_rank + rng.below(SCALE) / *count)
