@@ -195,7 +195,8 @@ impl Minimiser<'_> {
             kept = vec![one];
         }
         while self.detour(&mut attempts, &mut kept)? {}
-        if self.averts && let [only] = &mut kept[..] {
+        let is_stuck = matches!(showing, Showing::Ends(_)) && Outcome::of(run) == Outcome::Deadlock;
+        if (self.averts || is_stuck) && let [only] = &mut kept[..] {
             self.postpone(&mut attempts, only)?;
         }
         let minimal = self.told(&mut attempts, &kept)?;
@@ -207,7 +208,7 @@ impl Minimiser<'_> {
         Ok(minimal)
     }
 
-    /// Moves a preemption that averts a failure to the last point at which it still does. An earlier one only delays its thread, at
+    /// Moves a preemption that averts a failure, or leaves all threads waiting, to the last point at which it still does. An earlier one only delays its thread, at
     /// an operation that has no part in the failure.
     fn postpone(&self, attempts: &mut Attempts<'_>, preemption: &mut Deviation) -> Result<(), RunError> {
         let (mut distance, mut grows) = (u64::from(!preemption.waits), true);
@@ -216,11 +217,11 @@ impl Minimiser<'_> {
                 point: preemption.point + distance,
                 ..*preemption
             };
-            let averts = attempts.run(&[later])?.is_some();
-            if averts {
+            let suffices = attempts.run(&[later])?.is_some();
+            if suffices {
                 *preemption = later;
             }
-            grows &= averts;
+            grows &= suffices;
             distance = if grows { 2 * distance } else { distance / 2 };
         }
         Ok(())
