@@ -27,7 +27,7 @@ pub use harness::Harness;
 pub use isolation::Isolation;
 pub use oracle::Oracle;
 pub use outcome::Outcome;
-pub use outcome::{bad_end, failed_checks, freed_use, log, sign, stall, story};
+pub use outcome::{bad_end, failed_checks, freed_use, log, long_timeout, sign, stall, story};
 pub use program::{Chosen, Program, ProgramError};
 pub use records::Records;
 pub use run::TraceBytes;

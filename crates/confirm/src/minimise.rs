@@ -75,7 +75,7 @@ impl Showing {
         let outcome = Outcome::of(run);
         let meets = |pair: &Targets| meetings(pair, run).next().is_some();
         match self {
-            Showing::Ends(end) => BadEnd::of(run).same(end),
+            Showing::Ends(end) => BadEnd::of(run).same(end) && !crate::outcome::long_timeout::may_be_polling(run),
             Showing::Cycle(places) => {
                 let deadlock = run.records.deadlock.as_ref();
                 outcome == Outcome::Deadlock && deadlock.is_some_and(|d| is_at(places, d))

@@ -4,6 +4,7 @@ pub mod bad_end;
 pub mod failed_checks;
 pub mod freed_use;
 pub mod log;
+pub mod long_timeout;
 pub(crate) mod ordinary_ends;
 pub mod panic;
 pub mod sign;

@@ -115,31 +115,55 @@ pub fn cycles(order: &LockOrder) -> Cycles {
     search.found
 }
 
-/// Dependencies that may be part of a cycle.
+/// Dependencies that may be part of a cycle. Each one is looked at once for every resource that it has.
 fn reduce(all: &[Dependency]) -> Vec<u32> {
-    let mut live: Vec<u32> = (0..all.len() as u32).collect();
-    loop {
-        let (mut held, mut wanted) = (
-            HashSet::<Resource, FxBuildHasher>::default(),
-            HashSet::<Resource, FxBuildHasher>::default(),
-        );
-        for &at in &live {
-            let dependency = &all[at as usize];
-            wanted.insert(dependency.wants);
-            held.extend(dependency.holds.iter().map(|h| h.resource));
-            held.extend(dependency.threads().map(Resource::end_of));
-        }
-        let before = live.len();
-        live.retain(|&at| {
-            let dependency = &all[at as usize];
-            let some_wanted = dependency.holds.iter().any(|h| wanted.contains(&h.resource))
-                || dependency.threads().any(|thread| wanted.contains(&Resource::end_of(thread)));
-            held.contains(&dependency.wants) && some_wanted
-        });
-        if live.len() == before {
-            return live;
+    /// The dependencies that hold a resource and those that want it, and how many of each are left.
+    #[derive(Default)]
+    struct Users {
+        holding: Vec<u32>,
+        wanting: Vec<u32>,
+        holders: usize,
+        wanters: usize,
+    }
+    fn held(dependency: &Dependency) -> impl Iterator<Item = Resource> {
+        let locks = dependency.holds.iter().map(|hold| hold.resource);
+        locks.chain(dependency.threads().map(Resource::end_of))
+    }
+    let mut users = HashMap::<Resource, Users, FxBuildHasher>::default();
+    for (at, dependency) in (0..).zip(all) {
+        let wanted = users.entry(dependency.wants).or_default();
+        wanted.wanting.push(at);
+        wanted.wanters += 1;
+        for resource in held(dependency) {
+            let held = users.entry(resource).or_default();
+            held.holding.push(at);
+            held.holders += 1;
         }
     }
+    let (mut is_live, mut doubtful) = (alloc::vec![true; all.len()], Vec::from_iter(0..all.len() as u32));
+    while let Some(at) = doubtful.pop() {
+        let dependency = &all[at as usize];
+        let leads_on = || users[&dependency.wants].holders > 0 && held(dependency).any(|held| users[&held].wanters > 0);
+        if !is_live[at as usize] || leads_on() {
+            continue;
+        }
+        is_live[at as usize] = false;
+        users.entry(dependency.wants).and_modify(|wanted| {
+            wanted.wanters -= 1;
+            if wanted.wanters == 0 {
+                doubtful.append(&mut wanted.holding);
+            }
+        });
+        for resource in held(dependency) {
+            users.entry(resource).and_modify(|held| {
+                held.holders -= 1;
+                if held.holders == 0 {
+                    doubtful.append(&mut held.wanting);
+                }
+            });
+        }
+    }
+    (0..all.len() as u32).filter(|at| is_live[*at as usize]).collect()
 }
 
 /// A dependency in the chain, and which of its holds the one before wants.

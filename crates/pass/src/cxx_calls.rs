@@ -73,6 +73,18 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
             add(Write, previous, Extent::Bytes(LINK));
             add(Write, ir.offset(next, ir.int(LINK.into())), Extent::Bytes(LINK));
         }
+        [Some(header), ..] if is("_ZNSt8__detail15_List_node_base10_M_reverseE") => {
+            add(Write, header, Extent::Bytes(2 * LINK))
+        }
+        [Some(position), Some(first), Some(last), _] if is("_ZNSt8__detail15_List_node_base11_M_transferE") => {
+            let moves = ir.compare(llvm_sys::LLVMIntPredicate::LLVMIntNE, position, last);
+            let length = Extent::Dynamic(ir.select(moves, ir.int(LINK.into()), ir.int(0)));
+            for node in [position, first, last] {
+                let link = ir.offset(node, ir.int(LINK.into()));
+                add(Write, link, length);
+                add(Write, ir.load(ir.ptr, link, LINK), length);
+            }
+        }
         // libc++ has compiled `sort` for the arithmetic types.
         [Some(first), Some(last), ..] if is("_ZNSt3__16__sortIRNS_6__lessI") => {
             let length = ir.add(ir.address(last), ir.multiply(ir.address(first), ir.int(u64::MAX)));

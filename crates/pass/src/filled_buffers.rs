@@ -3,6 +3,7 @@
 //! others could be ordered by. What a call reads (`write`, `send`) has no such site: whoever gets the data comes after it.
 
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
+use crate::library_results::{LOOK_UPS, WRITTEN, row};
 use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
@@ -19,6 +20,7 @@ const FILE_STATUS: u64 = 144;
 const POINTER: u64 = 8;
 const EPOLL_EVENT: u64 = 12;
 const TIME_TEXT: u64 = 26;
+const WIDE_CHARACTER: u64 = 4;
 
 /// Adds the statements for what a call of this function writes; `checked`: it is the variant of _FORTIFY_SOURCE, whose
 /// arguments may stand elsewhere.
@@ -208,6 +210,72 @@ impl Filled<'_> {
         let length = self.if_so(any, self.ir.add(self.call, self.ir.int(1)));
         let line = self.ir.load(self.ir.ptr, self.argument(0), 1);
         self.write(line, length);
+        self.if_changed(0);
+        self.if_changed(1);
+    }
+
+    /// The word that argument `n` points to, before the call and after it. A null pointer gives the same word twice.
+    fn word_around(&self, n: u32) -> [Value; 2] {
+        let (ir, pointer) = (self.ir, self.argument(n));
+        ir.position(self.call, self.call);
+        let is_null = ir.compare(LLVMIntEQ, pointer, llvm!(LLVMConstNull(ir.ptr)));
+        let readable = ir.select(is_null, llvm!(LLVMGetCalledValue(self.call)), pointer);
+        let before = ir.load(ir.i64, readable, 1);
+        ir.position(self.before, self.call);
+        [before, ir.load(ir.i64, readable, 1)]
+    }
+
+    /// The word that argument `n` points to, if the call has changed it. Returns its value before and after.
+    fn if_changed(&mut self, n: u32) -> [Value; 2] {
+        let [before, after] = self.word_around(n);
+        self.write(self.argument(n), self.if_so(self.ir.compare(LLVMIntNE, before, after), self.ir.int(POINTER)));
+        [before, after]
+    }
+
+    /// The bytes that `iconv` has converted from and to, and the positions and counts that it has moved.
+    fn recoded(&mut self) {
+        for (n, kind) in [(1, SiteKind::Read), (3, SiteKind::Write)] {
+            let [start, end] = self.if_changed(n);
+            let length = self.ir.add(end, self.ir.multiply(start, self.ir.int(u64::MAX)));
+            self.access(kind, self.ir.pointer(start, 0), Extent::Dynamic(length));
+            self.if_changed(n + 1);
+        }
+    }
+
+    /// As many items of this size as the result says at the first argument, unless that is null. Argument `room` may limit them.
+    fn counted_if_given(&mut self, item: u64, room: Option<u32>) {
+        let (ir, count) = (self.ir, self.count());
+        let count = room.map_or(count, |n| measured::minimum(ir, count, self.argument(n)));
+        let is_given = ir.compare(LLVMIntNE, self.argument(0), llvm!(LLVMConstNull(ir.ptr)));
+        self.write(self.argument(0), self.if_so(is_given, ir.multiply(count, ir.int(item))));
+    }
+
+    /// A row of [`WRITTEN`].
+    fn on_success(&mut self, written: &[(u32, u64)]) {
+        let ir = self.ir;
+        for &(n, bytes) in written {
+            if n >= ir::argument_count(self.call) || !is_plain_pointer(self.argument(n)) {
+                continue;
+            }
+            ir.position(self.before, self.call);
+            let has_succeeded = ir.compare(LLVMIntEQ, self.call, ir.int32(0));
+            match bytes {
+                0 => {
+                    let extent = measured::string(ir, Some(self.if_so(has_succeeded, ir.int(u64::MAX))));
+                    self.access(SiteKind::Write, self.argument(n), extent);
+                }
+                _ => self.optional(n, bytes, has_succeeded),
+            }
+        }
+    }
+
+    /// An entry of this size that a function of [`LOOK_UPS`] has found, and the pointer to it.
+    fn entry(&mut self, bytes: u64) {
+        let ir = self.ir;
+        ir.position(self.before, self.call);
+        let is_found = ir.compare(LLVMIntEQ, ir.load(ir.ptr, self.argument(4), 1), self.argument(1));
+        self.write(self.argument(1), self.if_so(is_found, ir.int(bytes)));
+        self.write(self.argument(4), ir.int(POINTER));
     }
 
     /// The token that the result points to, if there is one, was read. Whether its end was written or was there is not known.
@@ -335,6 +403,21 @@ impl Filled<'_> {
                 self.scanned(1);
             }
             "scanf" | "__isoc99_scanf" | "__isoc23_scanf" if self.shaped("p", 'i') => self.scanned(0),
+            "fread" if checked && self.shaped("pnnnp", 'n') => self.counted(0, Some(self.argument(2))),
+            "readlinkat" if self.shaped("ippn", 'n') => self.counted(2, None),
+            "backtrace" if self.shaped("pi", 'i') => self.counted(0, Some(self.ir.int(POINTER))),
+            "wait3" if self.shaped("pip", 'i') => self.child_status(0),
+            "wait4" if self.shaped("ipip", 'i') => self.child_status(1),
+            "iconv" if self.shaped("ppppp", 'n') => self.recoded(),
+            "mbstowcs" | "mbsrtowcs" if self.shaped("ppn", 'n') => self.counted_if_given(WIDE_CHARACTER, Some(2)),
+            "wcstombs" | "wcsrtombs" | "strxfrm" if self.shaped("ppn", 'n') => self.counted_if_given(1, Some(2)),
+            "wcrtomb" if self.shaped("pip", 'n') => self.counted_if_given(1, None),
+            "wctomb" if self.shaped("pi", 'i') => self.counted_if_given(1, None),
+            "swprintf" | "vswprintf" if self.shaped("pn", 'i') => self.counted_if_given(WIDE_CHARACTER, Some(1)),
+            _ if let Some(written) = row(WRITTEN, name) && self.shaped("", 'i') => self.on_success(written),
+            _ if let Some(bytes) = row(LOOK_UPS, name) && (self.shaped("ippnp", 'i') || self.shaped("pppnp", 'i')) => {
+                self.entry(bytes);
+            }
             _ => {}
         }
     }

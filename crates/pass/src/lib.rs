@@ -34,6 +34,7 @@ mod ir;
 mod kept_bitcode;
 mod library_arguments;
 mod library_calls;
+mod library_results;
 mod lock_lifetime;
 mod machine_accesses;
 mod made_loads;

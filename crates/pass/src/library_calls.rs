@@ -202,6 +202,8 @@ impl Call<'_> {
                 self.read(1, self.wide(2));
                 self.write(0, self.wide(2));
             }
+            "getentropy" | "arc4random_buf" if self.shaped("pn") => self.write(0, self.bytes(1)),
+            "wcsncpy" | "wcpncpy" if self.shaped("ppn") => self.write(0, self.wide(2)),
             "wmemset" if self.shaped("pin") => self.write(0, self.wide(2)),
             "wcslen" | "wcsrchr" | "wcsdup" if self.shaped("p") => self.read(0, Measured(Measure::WideString, ir.int(0))),
             "wcscpy" | "wcpcpy" | "wcscat" if self.shaped("pp") => self.read(1, Measured(Measure::WideString, ir.int(0))),

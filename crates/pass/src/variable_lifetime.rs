@@ -12,6 +12,8 @@ use std::ffi::c_void;
 
 /// Only the first bytes of a large buffer count, since every call of its function would pay for all.
 const WATCHED_BYTES: u64 = 256;
+/// The zeros of `calloc` can be read without any other write, so more of them count. The check costs memory for each byte.
+const WATCHED_ZEROS: u64 = 64 << 10;
 
 unsafe extern "C" {
     fn dh_ending_variables(at: Value, found: unsafe extern "C" fn(*mut c_void, Value, u64), context: *mut c_void);
@@ -33,9 +35,9 @@ pub fn of_instruction(ir: &Ir, instruction: Value, found: &mut Vec<Statement>) {
 
 /// Adds the write of the new block, if this is a call of an allocator.
 pub fn of_call(ir: &Ir, call: Value, name: &str, found: &mut Vec<Statement>) {
-    let factors: &[u32] = match name {
-        "malloc" | "_Znwm" | "_Znam" => &[0],
-        "calloc" => &[0, 1],
+    let (factors, most): (&[u32], _) = match name {
+        "malloc" | "_Znwm" | "_Znam" => (&[0], ir.int(WATCHED_BYTES)),
+        "calloc" => (&[0, 1], ir.int(WATCHED_ZEROS)),
         _ => return,
     };
     let after = llvm!(shim::dh_result_point(call));
@@ -47,7 +49,6 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, found: &mut Vec<Statement>) {
     let size = factors
         .iter()
         .fold(ir.int(1), |size, n| ir.multiply(size, ir::operand(call, *n)));
-    let most = ir.int(WATCHED_BYTES);
     let watched = ir.select(ir.compare(LLVMIntULT, size, most), size, most);
     let length = ir.select(
         ir.compare(LLVMIntEQ, call, llvm!(LLVMConstNull(ir.ptr))),

@@ -26,6 +26,8 @@ pub enum Rule {
     FreedUses,
     /// Tests of the edges between calls of the C library.
     CallEdges,
+    /// Runs in which timers expire early, and signals arrive inside critical sections.
+    EarlySignals,
     /// Tests of the edges between racing accesses.
     AccessEdges,
     /// The separate search of a long test's beginning.
@@ -46,7 +48,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 15] = [
+    pub const ALL: [(Rule, &str); 16] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -54,6 +56,7 @@ impl Rule {
         (Rule::StaleReads, "stale-reads"),
         (Rule::FreedUses, "freed-uses"),
         (Rule::CallEdges, "call-edges"),
+        (Rule::EarlySignals, "early-signals"),
         (Rule::AccessEdges, "access-edges"),
         (Rule::Beginning, "beginning"),
         (Rule::RankedPauses, "ranked-pauses"),

@@ -97,6 +97,8 @@ pub struct RandomRun {
     pub reuses_blocks: bool,
     /// No thread stalls for long.
     pub limits_stalls: bool,
+    /// Timers expire early, and signals arrive inside critical sections.
+    pub has_early_signals: bool,
 }
 
 impl RandomRun {
@@ -109,6 +111,7 @@ impl RandomRun {
             lists_busy_objects: false,
             reuses_blocks: false,
             limits_stalls: false,
+            has_early_signals: false,
         }
     }
 }
@@ -184,6 +187,8 @@ pub struct RunSummary {
     pub wakes: bool,
     /// Whether it tried a lock, which can fail where a lock would wait.
     pub tries_locks: bool,
+    /// Whether a signal's handler ran, or a timer could have made one run.
+    pub handles_signals: bool,
     /// A hash of the order of its events.
     pub order: u64,
     /// The schedule and the edges of each process.

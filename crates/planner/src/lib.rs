@@ -10,6 +10,7 @@ pub mod ablation;
 mod access_edges;
 mod calls;
 mod directed;
+mod early_signals;
 mod edge_class;
 mod edge_pairs;
 mod edge_search;

@@ -8,6 +8,7 @@ use crate::ablation::Rule;
 use crate::access_edges::AccessEdges;
 use crate::calls::CallEdges;
 use crate::directed::Directed;
+use crate::early_signals::EarlySignals;
 use crate::edge_search::EdgeSearch;
 use crate::effort::{Allowance, BATCH, Effort, SAMPLE, Settings, Tries};
 use crate::exhaustive::ExhaustiveSearch;
@@ -33,6 +34,7 @@ fn searches(edges: Option<EdgeSearch>, directed: Directed, reach: Reach) -> Vec<
         optional(Lane::new(ExhaustiveSearch::default(), Rule::Exhaustive)),
         optional(Lane::new(StaleReads::default(), Rule::StaleReads)),
         optional(Lane::new(CallEdges::default(), Rule::CallEdges)),
+        optional(Lane::new(EarlySignals::default(), Rule::EarlySignals)),
         optional(Lane::new(AccessEdges::default(), Rule::AccessEdges)),
         optional(Lane::new(RandomSchedules::default(), Rule::Random)),
     ];

@@ -297,7 +297,7 @@ pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
     let title = match finding.harm.as_ref().filter(|_| is_bare_failure) {
         Some(failure) => format!("a failing run ({})", harm(failure.kind)),
         // Its trace may show that the wait is for a lock.
-        None if finding.kind == FindingKind::LostWakeup => "a run that never ends".into(),
+        None if finding.kind == FindingKind::LostWakeup => "a run in which every thread waits".into(),
         None => title(finding).into(),
     };
     reading::printable(&format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}"))

@@ -2,6 +2,8 @@
 
 pub mod advance;
 pub mod cancel;
+pub mod early_signals;
+pub mod long_timeouts;
 pub mod policy;
 pub mod readiness;
 pub mod runaway;

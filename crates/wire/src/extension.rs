@@ -1,7 +1,7 @@
 //! The settings that plans gained after layout 23.
 //!
 //! They follow the plan's own bytes, and are left out if they have their default values, so the encoding of an old plan
-//! is unchanged. Those of layout 25 follow in the same way, as [`Second`], and then those of layout 26.
+//! is unchanged. Those of layout 25 follow in the same way, as [`Second`], and then those of layouts 26 and 27.
 
 use crate::plan::Plan;
 use crate::weak::Weak;
@@ -23,9 +23,21 @@ pub struct Extension {
     /// The settings of layout 26.
     #[serde(skip)]
     pub third: Third,
+    /// The settings of layout 27.
+    #[serde(skip)]
+    pub fourth: Fourth,
 }
 
-/// The settings that plans gained after layout 25.
+/// The settings that plans gained after layout 26.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fourth {
+    /// The run ends as a deadlock at a [long timeout](crate::record::LongTimeout) that follows a missed signal.
+    pub ends_at_missed_signal: bool,
+    /// Timers expire early, and asynchronous signals arrive inside critical sections.
+    pub has_early_signals: bool,
+}
+
+/// The settings that plans gained after layout 25. They are released, so further ones belong in [`Fourth`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Third {
     /// A call of the C library that uses shared state is a scheduling point.
@@ -82,7 +94,7 @@ pub enum AddedLock {
     Beside(i64),
 }
 
-/// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].
+/// The settings that plans gained after layout 24. They are released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Second {
     /// Freed blocks stay in quarantine until allocations of their size need them. A run of `Mode::Statements` then records

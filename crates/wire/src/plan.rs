@@ -585,12 +585,16 @@ impl Plan {
         if self.extension != Extension::default() {
             bytes.extend(postcard::to_vec(&self.extension).unwrap_or_default());
         }
-        let has_third = self.extension.third != Default::default();
+        let has_fourth = self.extension.fourth != Default::default();
+        let has_third = has_fourth || self.extension.third != Default::default();
         if has_third || self.extension.second != Default::default() {
             bytes.extend(postcard::to_vec(&self.extension.second).unwrap_or_default());
         }
         if has_third {
             bytes.extend(postcard::to_vec(&self.extension.third).unwrap_or_default());
+        }
+        if has_fourth {
+            bytes.extend(postcard::to_vec(&self.extension.fourth).unwrap_or_default());
         }
         bytes
     }
@@ -617,7 +621,10 @@ impl Plan {
             (plan.extension.second, rest) = postcard::take_from_bytes(rest).map_err(damaged)?;
         }
         if !rest.is_empty() {
-            plan.extension.third = postcard::from_bytes(rest).map_err(damaged)?;
+            (plan.extension.third, rest) = postcard::take_from_bytes(rest).map_err(damaged)?;
+        }
+        if !rest.is_empty() {
+            plan.extension.fourth = postcard::from_bytes(rest).map_err(damaged)?;
         }
         Ok(plan)
     }

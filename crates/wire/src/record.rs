@@ -140,6 +140,23 @@ pub enum Record {
     MayNotice(crate::residue::Residue),
     /// Which statements share memory or locks. It comes with [`Record::Contention`].
     Sharing(crate::details::Sharing),
+    /// A process writes the first one with a missed signal, and the first without.
+    LongTimeout(LongTimeout),
+    /// A signal's handler has run, or a near timer could have made one run. A process writes this once.
+    HandlesSignals,
+}
+
+/// A wait for a condition variable or a futex has timed out after a second or more in which all threads waited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LongTimeout {
+    /// The thread that waited.
+    pub thread: ThreadId,
+    /// The nanoseconds for which all threads waited.
+    pub idle_ns: u64,
+    /// Another thread had signalled the object before this wait, and woken nobody.
+    pub has_missed_signal: bool,
+    /// The run ends here, as its plan asks.
+    pub ends_run: bool,
 }
 
 /// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.

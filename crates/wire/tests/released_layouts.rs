@@ -32,7 +32,9 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 
 /// The `Debug` text of the fields that a plan had in its own layout.
 fn released_text(plan: &Plan) -> String {
-    let text = format!("{plan:?}");
+    let fourth = deadheat_wire::extension::Fourth::default();
+    assert_eq!(plan.extension.fourth, fourth);
+    let text = format!("{plan:?}").replace(&format!(", fourth: {fourth:?}"), "");
     if plan.version >= 26 {
         return text;
     }

@@ -282,6 +282,10 @@ pub fn finding(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
         freed,
         harm: Some(Harm {
             detail: match kind {
+                _ if let Some(timeout) = deadheat_confirm::long_timeout::at_end(&bad.proof.run) => {
+                    let seconds = timeout.idle_ns as f64 / 1e9;
+                    format!("a wait misses its signal, and every thread then waits {seconds:.0} s until it times out")
+                }
                 FindingKind::LostWakeup => "every thread waits, and no thread is left to wake them".into(),
                 _ if records.has_stalled() => STALLED.into(),
                 _ => bad.harm.detail.clone(),

@@ -186,7 +186,7 @@ fn without_needless_unlocks<'p>(mut pairs: Vec<&'p Of<Pair>>, sites: &SiteIndex)
 }
 
 /// Whether a lock that the C library takes inside a call may keep the two apart. The call's site stands outside that lock, and
-/// does not tell of which stream it is.
+/// does not tell of which stream it is. Two calls that fill one buffer are taken to share their stream, and a call that prints it is not.
 fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
     let in_call = |w: &Witness| {
         sites
@@ -195,7 +195,8 @@ fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
     };
     let holds = |w: &Witness| w.held.iter().any(|lock| lock.kind == ObjectKind::Stream);
     let (a, b) = (&pair.first, &pair.second);
-    in_call(a) && (holds(b) || in_call(b)) || holds(a) && in_call(b)
+    let both_fill = a.access.kind.writes() && b.access.kind.writes();
+    in_call(a) && (holds(b) || in_call(b) && both_fill) || holds(a) && in_call(b)
 }
 
 /// Whether it pairs assembly with a volatile access to one word. The language has no rules for that, and x86-64 makes both atomic.

@@ -35,6 +35,7 @@ pub fn of(run: &Run) -> RunSummary {
         thread_steps: ended.map(|ended| steps(ended.steps)).unwrap_or_default(),
         wakes: ended.is_some_and(|ended| ended.wakes > 0),
         tries_locks: records.tries_locks,
+        handles_signals: records.handles_signals,
         order: ended.map_or(0, |ended| ended.order),
         processes: records
             .searches

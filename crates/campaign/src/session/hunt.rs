@@ -20,6 +20,7 @@
 //! - [`explain`], [`remedies`]: minimise proofs, and test advice;
 //! - [`prove`]: proves the claims that are due;
 //! - [`races`], [`failures`]: the proofs of each kind of claim;
+//! - [`long_timeouts`]: finds the lost wake-ups that a timeout hides;
 //! - [`publish`]: hands a proof to the session and the store;
 //! - [`predictions`]: makes claims of the detector's predictions and of static warnings;
 //! - [`baseline_runs`]: the runs under the default schedule;
@@ -43,6 +44,7 @@ mod first_run;
 mod hunter;
 mod intake;
 mod ledger;
+mod long_timeouts;
 mod notes;
 mod notices;
 mod other_callers;

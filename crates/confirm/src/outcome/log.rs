@@ -3,9 +3,9 @@
 //! A log keeps each sign once, with the few runs that show it best. Parallel jobs have a log each, and those are joined in the order
 //! of the jobs, so the result does not depend on which run ended first.
 
-use crate::outcome::Outcome;
 use crate::outcome::sign::{Sign, signs};
-use crate::outcome::stall::stall_size;
+use crate::outcome::stall::{has_long_stall, stall_size};
+use crate::outcome::{Outcome, long_timeout};
 use crate::run::output::Output;
 use crate::run::{End, Run, plans};
 use deadheat_model::weak::MemoryModel;
@@ -16,6 +16,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The most runs that are kept of one sign.
 pub const MAX_EXAMPLES: usize = 4;
+
+/// The most runs of a hunt that are examined for a lost wake-up behind a long timeout.
+const MAX_TIMED_OUT: usize = 16;
 
 /// A run that shows a sign.
 #[derive(Clone, Debug)]
@@ -145,13 +148,27 @@ pub struct Passed {
     pub with_detection: bool,
     /// The first two that a script could tell apart, each with its plan and the hash of its schedule.
     pub visible: Vec<(Visible, Plan, u64)>,
+    /// The least virtual time of one without a long timeout.
+    quickest_ns: Option<u64>,
+    /// The first ones in which a long timeout followed a missed signal. Those that were taken have left an empty place.
+    timed_out: Vec<Option<Arc<Example>>>,
 }
 
 impl Passed {
+    /// Takes a run whose long timeout followed a missed signal, and made it longer than a run without one.
+    pub fn take_delayed(&mut self) -> Option<Arc<Example>> {
+        let quickest = self.quickest_ns?;
+        let mut places = self.timed_out.iter_mut();
+        places.find_map(|place| place.take_if(|example| long_timeout::has_delayed(&example.run, quickest)))
+    }
+
     /// Adds later runs.
     pub fn merge(&mut self, later: Passed) {
         self.any |= later.any;
         self.with_detection |= later.with_detection;
+        self.quickest_ns = self.quickest_ns.into_iter().chain(later.quickest_ns).min();
+        self.timed_out.extend(later.timed_out);
+        self.timed_out.truncate(MAX_TIMED_OUT);
         for new in later.visible {
             if self.visible.len() < 2 && self.visible.iter().all(|known| known.0 != new.0) {
                 self.visible.push(new);
@@ -227,7 +244,25 @@ impl Log {
         entries.add_signs(plan, run, false);
         if Outcome::of(run) == Outcome::Exit(0) && !run.records.ended_early {
             let hash = run.records.schedule_hash().unwrap_or(0);
+            // The waits of a run that tests a remedy, or that stretches them, are not the program's own.
+            let third = &plan.extension.third;
+            let is_usual = third.added_lock.is_none()
+                && third.atomic_region.is_none()
+                && third.min_wait_ns == 0
+                && !plan.extension.fourth.ends_at_missed_signal;
+            let timed_out = long_timeout::after_missed_signal(run)
+                .filter(|_| is_usual)
+                .map(|_| Example {
+                    plan: plan.clone(),
+                    run: run.clone(),
+                });
+            // A spurious wake-up cuts any wait short.
+            let may_cut_waits = plan.extension.weak.is_some() || plan.extension.second.script.is_some();
+            let has_no_timeout =
+                !may_cut_waits && run.records.long_timeouts.is_empty() && is_usual && !has_long_stall(run);
             entries.passed.merge(Passed {
+                quickest_ns: long_timeout::duration_ns(run).filter(|_| has_no_timeout),
+                timed_out: Vec::from_iter(timed_out.map(|example| Some(Arc::new(example)))),
                 any: true,
                 with_detection: plan.mode.detects(),
                 visible: Vec::from_iter(visible().map(|visible| (visible, plan.clone(), hash))),

@@ -5,7 +5,7 @@
 use crate::outcome::bad_end::BadEnd;
 use crate::outcome::freed_use::{self, Code, FreedUsePlace, code};
 use crate::outcome::stall::is_stalled_failure;
-use crate::outcome::{Outcome, failed_checks};
+use crate::outcome::{Outcome, failed_checks, long_timeout};
 use crate::run::Run;
 use deadheat_model::{HarmKind, MisuseKind};
 use deadheat_wire::plan::{Mode, Plan};
@@ -120,6 +120,9 @@ pub fn signs(plan: &Plan, run: &Run) -> Vec<Sign> {
     signs.extend((run.is_overdue && !tests_remedy).then_some(Sign::Overdue));
     let lists_accesses = matches!(plan.mode, Mode::Statements { .. }) && plan.extension.second.keeps_freed_blocks;
     let outcome = Outcome::of(run);
+    if long_timeout::may_be_polling(run) {
+        return signs;
+    }
     if lists_accesses && !records.freed_uses.is_empty() {
         let addresses = records.freed_uses.iter().filter_map(|used| used.stack.first());
         signs.push(Sign::FreedAccesses(addresses.copied().collect()));

@@ -92,6 +92,7 @@ impl Records {
             .or_else(|| fields!(self, other; ended_early, busy, searches, edge_stacks, hand_offs, channels))
             .or_else(|| fields!(self, other; suspicions, sampled, freed_twice, diverged, lock_words, tries_locks))
             .or_else(|| fields!(self, other; atomic_variables, repeated_steps, notices, lost, steps, damage))
+            .or_else(|| fields!(self, other; handles_signals, long_timeouts))
             .or_else(|| compare("freed_uses", &freed_uses(self), &freed_uses(other)))
             .or_else(|| fields!(self.generated, other.generated; messages))
             .or_else(|| {

@@ -163,6 +163,10 @@ pub struct Records {
     pub lock_words: Vec<u64>,
     /// See [`Record::TriesLocks`].
     pub tries_locks: bool,
+    /// See [`Record::HandlesSignals`].
+    pub handles_signals: bool,
+    /// See [`Record::LongTimeout`].
+    pub long_timeouts: Vec<Of<deadheat_wire::record::LongTimeout>>,
     /// See [`Record::MayNotice`].
     pub may_notice: std::collections::BTreeSet<deadheat_wire::residue::Residue>,
     /// The sum of [`Record::AtomicVariables`].
@@ -360,6 +364,8 @@ impl Records {
             Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::MayNotice(residue) => _ = self.may_notice.insert(residue),
             Record::TriesLocks => self.tries_locks = true,
+            Record::HandlesSignals => self.handles_signals = true,
+            Record::LongTimeout(record) => self.long_timeouts.push(Of { process, record }),
             Record::Work(work) => self.work.push(work),
             Record::Used(record) => self.used.push(Of { process, record }),
             Record::Functions(f) => self.functions.push(f),

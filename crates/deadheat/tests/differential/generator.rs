@@ -45,6 +45,8 @@ struct Access {
     since: u32,
     only_libstdcxx: bool,
     conflict: bool,
+    /// The second access frees the memory, so a lock that may let it go first does not make the program correct.
+    frees: bool,
     data: String,
     set_up: String,
     first: String,
@@ -111,7 +113,8 @@ impl Program {
         let Ordering { send, enter, .. } = &self.ordering;
         // A thread cannot be late for its own end.
         let can_be_late = !(self.ordering.is_at_exit || send.is_empty() && enter.is_empty());
-        self.access.conflict && (!self.ordering.orders || self.is_late && can_be_late)
+        self.access.conflict
+            && (!self.ordering.orders || self.is_late && can_be_late || self.access.frees && !enter.is_empty())
     }
 
     /// Its data and its three functions, whose names end with this number.

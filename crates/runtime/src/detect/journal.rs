@@ -310,7 +310,7 @@ fn open_if_spare(t: &Thread) {
     let alarm = crate::os::timers::signal_deadline().min(crate::os::timers::work_deadline());
     let quiet = alarm == crate::thread::NEVER && meeting::none();
     let quiet = quiet && !lock_order::directed() && !event_trace::on() && !crate::detect::contention::is_on();
-    if !quiet || crate::base::python::is_on() {
+    if !quiet || crate::base::python::is_on() || crate::sched::early_signals::is_on() {
         return;
     }
     crate::detect::functions::unknown();

@@ -36,6 +36,8 @@ pub enum Effect {
     Writes(Part),
     /// It involves signals, other processes or the network.
     External,
+    /// It gives a socket an address, or connects to one.
+    Addresses,
 }
 
 /// The list, ready for searching.
@@ -71,6 +73,7 @@ impl Effects {
                 "[writes environment]" => effect = Effect::Writes(Part::Environment),
                 "[writes statics]" => effect = Effect::Writes(Part::Statics),
                 "[external]" => effect = Effect::External,
+                "[addresses]" => effect = Effect::Addresses,
                 _ => {
                     for word in line.split_ascii_whitespace() {
                         match word.strip_suffix('*') {
@@ -161,6 +164,10 @@ fn schedule(t: &Thread, symbol: &str) {
             (Part::Environment, true)
         }
         Some(Effect::External) => return systematic::give_up(Obstacle::External),
+        Some(Effect::Addresses) => {
+            systematic::give_up(Obstacle::External);
+            (Part::Files, true)
+        }
         Some(Effect::Independent) => return,
         Some(Effect::Reads(part)) => (part, false),
         Some(Effect::Writes(part)) => (part, true),

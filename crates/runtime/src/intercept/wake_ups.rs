@@ -1,7 +1,7 @@
 //! The freedom that condition variables and futexes have: a wait may return spuriously, and a signal may wake any waiter.
 
 use crate::detect::weak;
-use crate::sched::token;
+use crate::sched::{long_timeouts, token};
 use crate::systematic;
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{Thread, table};
@@ -15,7 +15,9 @@ pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Option<Ou
         systematic::cannot_expire(t);
         weak::scripted(t.id).is_spurious = true;
     }
-    (!weak::wakes_spuriously(t.id, wait.address())).then(|| token::wait(t, wait, next, deadline))
+    let outcome = (!weak::wakes_spuriously(t.id, wait.address())).then(|| token::wait(t, wait, next, deadline));
+    long_timeouts::wait_ended(wait.address());
+    outcome
 }
 
 /// The waiters that a thread wakes at this address, at most `count` of those for which `waits` holds.
@@ -32,5 +34,8 @@ pub fn woken(t: &Thread, address: u64, count: usize, waits: impl Fn(&Thread) -> 
     };
     let mut woken = table::waiting(count.saturating_add(skipped), &waits);
     woken.drain(..skipped);
+    if woken.is_empty() {
+        long_timeouts::signal_missed(t, address);
+    }
     woken
 }

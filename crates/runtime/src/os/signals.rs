@@ -59,6 +59,8 @@ struct Signals {
     sent: Held<Vec<Sent>>,
     /// Pending for the process: every thread blocks them.
     process: Cell<u64>,
+    /// Those that were last sent to the process, and not to one thread.
+    for_process: Cell<u64>,
     /// Read from descriptors.
     watched: Cell<u64>,
     installed: Cell<bool>,
@@ -69,6 +71,7 @@ static SIGNALS: Shared<Signals> = Shared(Signals {
     infos: [const { Cell::new([0; 16]) }; 65],
     sent: Held::new(Vec::new()),
     process: Cell::new(0),
+    for_process: Cell::new(0),
     watched: Cell::new(0),
     installed: Cell::new(false),
 });
@@ -173,6 +176,7 @@ pub fn collect() {
 /// A write of this thread has failed with `EPIPE`. If the kernel has sent a signal for that, the handler runs before the call returns.
 pub fn broken_pipe(t: &Thread) {
     let signal = bit(libc::SIGPIPE);
+    SIGNALS.for_process.update(|old| old & !signal);
     if ARRIVED.fetch_and(!signal, AcqRel) & signal != 0 {
         t.pending.update(|old| old | signal);
         t.raised.set(signal & !t.mask.get());
@@ -190,6 +194,7 @@ fn taker(signal: i32) -> Option<&'static Thread> {
 
 /// A signal is pending for the process.
 pub fn post(signal: i32) {
+    SIGNALS.for_process.update(|old| old | bit(signal));
     match taker(signal) {
         Some(t) => t.pending.update(|old| old | bit(signal)),
         None if watched(signal) => {
@@ -201,6 +206,11 @@ pub fn post(signal: i32) {
         }
         None => SIGNALS.process.update(|old| old | bit(signal)),
     }
+}
+
+/// The signals that any thread may handle, because they were last sent to the process.
+pub fn for_process() -> u64 {
+    SIGNALS.for_process.get()
 }
 
 /// The signal of a timer of the processor's time comes to a thread that uses that: by turns to the running one and to those
@@ -287,6 +297,7 @@ pub fn post_from_within(signal: i32, code: i32, value: u64) {
 
 /// Sends a signal to a thread, from within.
 pub fn send(t: &Thread, signal: i32, code: i32, value: u64) {
+    SIGNALS.for_process.update(|old| old & !bit(signal));
     if code != libc::SI_TIMER && t.id == crate::sched::running::current() {
         t.raised.set(bit(signal));
     }
@@ -402,6 +413,14 @@ pub fn install(signal: i32, new: Handler) -> i32 {
     result
 }
 
+/// Tells the tool, once, that a handler has run or that a timer could make one run.
+pub fn note_handler() {
+    static IS_NOTED: Shared<Cell<bool>> = Shared::cell(false);
+    if !IS_NOTED.replace(true) {
+        crate::base::report::write(&deadheat_wire::record::Record::HandlesSignals);
+    }
+}
+
 /// Changes the mask of a thread in the model and in the kernel; then delivers what may come now.
 pub fn set_mask(t: &Thread, mask: u64) -> u64 {
     let old = t.mask.get();
@@ -455,6 +474,7 @@ fn run(t: &Thread, signal: i32) {
         return;
     }
     scheduler().trail.mix(t.id, Event::Signal, signal as u64);
+    note_handler();
     events::signal_taken(t, signal);
     crate::sched::state::progress();
     if handler.flags & libc::SA_RESETHAND != 0 {

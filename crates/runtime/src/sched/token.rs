@@ -25,7 +25,7 @@ use crate::os::{clock, descriptors, signals, unmodelled};
 use crate::sched::running::me;
 use crate::sched::state::{POLL_EVERY, Scheduler, next_stamp, progress, scheduler};
 use crate::sched::trail::{Event, Trail};
-use crate::sched::{advance, stuck, switching};
+use crate::sched::{advance, early_signals, stuck, switching};
 use crate::thread::table::{self, first_waiting};
 use crate::thread::wait::{Outcome, Wait, granule};
 use crate::thread::{NEVER, Thread};
@@ -280,6 +280,12 @@ pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Outcome {
     if !matches!(wait, Wait::Spin(..)) {
         crate::sched::stall::note(t);
     }
+    if early_signals::has_near_timer() {
+        signals::note_handler();
+    }
+    if early_signals::is_on() && table::live() > 1 && wait.cancellable() {
+        early_signals::expire_timer(t, wait.address());
+    }
     pick::hand_over(t, Cause::Blocked);
     events::wait_ended(t, wait);
     let outcome = t.outcome.get();
@@ -310,6 +316,9 @@ pub fn acquired(t: &Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
     t.idle_calls.set(0);
     let spot = events::lock_acquired(t, kind, addr, mode);
     t.locks.borrow_mut().push_back((kind, addr, mode, spot));
+    if early_signals::is_on() {
+        early_signals::in_critical_section(t, addr);
+    }
 }
 
 /// `t` is about to give a lock back.

@@ -88,7 +88,7 @@ impl State {
         let spins = (waits || q.cause == Cause::Spin) && self.of(q.running).pending.is_some();
         if spins || self.yields > MAX_YIELDS {
             self.cut(Cut::Obstacle(Obstacle::Loop));
-        } else if scheduler().others.get() {
+        } else if scheduler().others.get() || crate::sched::early_signals::has_near_timer() {
             self.cut(Cut::Obstacle(Obstacle::External));
         }
     }

@@ -68,6 +68,7 @@ fn random_plan(hunter: &Hunter<'_>, run: &RandomRun) -> Plan {
         ..hunter.runner.rules.plan.clone()
     });
     plan.extension.reuses_blocks = run.reuses_blocks;
+    plan.extension.fourth.has_early_signals = run.has_early_signals;
     match &run.schedule {
         Choice::Baseline => {}
         Choice::Policy(policy) => plan.policy = policy.clone(),

@@ -1,7 +1,7 @@
 //! Proves what the latest runs have shown. Every search is followed by this step.
 
 use super::hunter::{Flow, Hunter};
-use super::{baseline_runs, failures, races};
+use super::{baseline_runs, failures, long_timeouts, races};
 
 /// Proves the races and the signs that are due.
 pub(super) fn prove(hunter: &mut Hunter<'_>) -> Flow {
@@ -12,7 +12,9 @@ pub(super) fn prove(hunter: &mut Hunter<'_>) -> Flow {
                 hunter.go_on(true, "confirming")?;
                 races::prove_new(hunter)?;
             } else if hunter.ledger.due(false).is_none() {
-                return Ok(());
+                if hunter.ledger.fails_with_failure() || !long_timeouts::examine_next(hunter)? {
+                    return Ok(());
+                }
             } else if !hunter.runner.has_baseline() {
                 baseline_runs::ensure(hunter, true)?;
             } else if let Some(index) = hunter.ledger.due(false) {

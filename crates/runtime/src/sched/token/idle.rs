@@ -14,7 +14,7 @@ pub const LONG_WAIT: u64 = 1_000_000_000;
 
 impl Scheduler {
     /// Whether all that can wake a thread is inside this process.
-    fn is_closed(&self) -> bool {
+    pub(super) fn is_closed(&self) -> bool {
         !self.others.get() && !peer::present() && self.reach() < Reach::Outside
     }
 

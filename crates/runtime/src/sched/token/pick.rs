@@ -7,7 +7,7 @@ use crate::os::peer::{self, Idle};
 use crate::os::{clock, descriptors, family, signals, timers, unmodelled};
 use crate::sched::state::{Scheduler, scheduler};
 use crate::sched::token::crowd;
-use crate::sched::{stuck, switching};
+use crate::sched::{long_timeouts, stuck, switching};
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{NEVER, Thread, table};
 use deadheat_model::{Access, Operation};
@@ -423,6 +423,10 @@ impl Scheduler {
             signals::collect();
             return self.list(wants);
         }
+        if self.is_closed() && long_timeouts::ends_run(deadline) {
+            stuck::deadlock_or_wake_up();
+            return self.list(wants);
+        }
         // Nobody's time runs out long before its turn.
         self.list_from(None, deadline, true);
         true
@@ -438,7 +442,7 @@ impl Scheduler {
 
     /// Time goes to a moment before its turn: others could run, or idle and may wait for work. That brings no far
     /// deadline nearer.
-    pub(super) fn hurry(&self, moment: u64) {
+    pub(crate) fn hurry(&self, moment: u64) {
         let now = clock::now();
         let passes = moment.saturating_sub(now);
         for t in table::threads() {

@@ -1,0 +1,62 @@
+//! Lets asynchronous signals arrive where they do most harm, in the runs whose plan asks for that.
+//!
+//! A signal for the process may be handled by any thread that does not block it, and a timer may expire at any point of a slow thread.
+//! So the first time that a thread takes each lock, or waits at each object, a near timer expires. A thread that has taken a lock also
+//! handles the signals for the process that are still pending in another thread.
+
+use crate::base::held::Held;
+use crate::base::settings;
+use crate::os::{clock, signals, timers};
+use crate::sched::state::scheduler;
+use crate::thread::{Thread, table};
+use alloc::vec::Vec;
+use deadheat_model::ThreadId;
+
+/// The most timers that expire early in one run.
+const MAX_PLACES: usize = 64;
+/// A timer that has longer to go is a watchdog, and never expires early. So does none once the run has skipped as much.
+const NEAR_NS: u64 = 2_000_000_000;
+
+/// The threads and objects at which a timer has expired.
+static PLACES: Held<Vec<(ThreadId, u64)>> = Held::new(Vec::new());
+
+/// Whether the plan asks for early signals.
+#[inline]
+pub fn is_on() -> bool {
+    signals::may_come() && settings::plan().is_some_and(|plan| plan.extension.fourth.has_early_signals)
+}
+
+/// Whether a timer's signal could arrive while other threads run.
+pub fn has_near_timer() -> bool {
+    signals::may_come() && timers::signal_deadline().saturating_sub(clock::now()) <= NEAR_NS
+}
+
+/// Lets the nearest timer expire, unless one has at this object before. The time until then is a stall.
+#[cold]
+pub fn expire_timer(t: &Thread, object: u64) {
+    let (stalls, place) = (&scheduler().stalls, (t.id, object));
+    let early = timers::signal_deadline().saturating_sub(clock::now());
+    let left = NEAR_NS
+        .saturating_sub(stalls.skipped.get())
+        .min(stalls.left().unwrap_or(u64::MAX));
+    if early > left || clock::is_real() || PLACES.borrow().len() == MAX_PLACES || PLACES.borrow().contains(&place) {
+        return;
+    }
+    PLACES.borrow_mut().push(place);
+    stalls.skipped.update(|old| old + early);
+    scheduler().hurry(timers::signal_deadline());
+    signals::collect();
+}
+
+/// The thread has taken this lock.
+#[cold]
+pub fn in_critical_section(t: &Thread, lock: u64) {
+    expire_timer(t, lock);
+    signals::collect();
+    for other in table::threads().filter(|other| other.id != t.id) {
+        let taken = other.pending.get() & signals::for_process() & !t.mask.get();
+        other.pending.update(|old| old & !taken);
+        t.pending.update(|old| old | taken);
+    }
+    signals::deliver(t);
+}

@@ -1,0 +1,74 @@
+//! Notices the timeouts that end a second or more in which every thread has waited.
+//!
+//! Such a timeout may hide a lost wake-up, if a signal came shortly before the wait and woke nobody. The tool decides that by
+//! comparing runs, and then repeats the run with a plan that ends it as a deadlock.
+
+use crate::base::held::Shared;
+use crate::base::{report, settings};
+use crate::os::clock;
+use crate::thread::wait::Wait;
+use crate::thread::{Thread, table};
+use core::cell::Cell;
+use deadheat_model::ThreadId;
+use deadheat_wire::record::{LongTimeout, Record};
+
+/// A second, less the time that a thread works between reading the clock and waiting.
+const LONG_NS: u64 = 990_000_000;
+
+/// The latest signals that have woken nobody, by a hash of their address.
+static MISSED: Shared<[Cell<(u64, ThreadId)>; 64]> = Shared([const { Cell::new((0, ThreadId::MAIN)) }; 64]);
+/// Whether a record is written for a timeout without a missed signal, and for one with it.
+static IS_RECORDED: Shared<[Cell<bool>; 2]> = Shared([const { Cell::new(false) }; 2]);
+
+fn slot(address: u64) -> &'static Cell<(u64, ThreadId)> {
+    &MISSED[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - MISSED.len().ilog2())) as usize]
+}
+
+/// The thread has signalled the condition variable or futex at this address, and no thread was waiting.
+pub fn signal_missed(t: &Thread, address: u64) {
+    if table::live() > 1 {
+        slot(address).set((address, t.id));
+    }
+}
+
+/// A wait at this address has ended, so its thread can look at whatever an earlier signal announced.
+pub fn wait_ended(address: u64) {
+    slot(address).update(|missed| if missed.0 == address { (0, missed.1) } else { missed });
+}
+
+/// Whether the program is idle by its own choice: the main thread sleeps, or joins a thread that does.
+fn is_sleeping() -> bool {
+    let joined = |t: &&'static Thread| match t.wait.get() {
+        Wait::Join(other) => table::thread(other),
+        _ => None,
+    };
+    let chain = core::iter::successors(table::thread(ThreadId::MAIN), joined);
+    chain.take(table::live()).any(|t| t.wait.get() == Wait::Sleep)
+}
+
+/// Every thread waits, and time is about to jump to this deadline. Returns whether the plan wants a deadlock instead.
+pub fn ends_run(deadline: u64) -> bool {
+    let idle_ns = deadline.saturating_sub(clock::now());
+    if idle_ns < LONG_NS || is_sleeping() {
+        return false;
+    }
+    let times_out =
+        |t: &&Thread| t.deadline.get() == deadline && matches!(t.wait.get(), Wait::Condition(_) | Wait::Futex(..));
+    let Some(sleeper) = table::threads().find(times_out) else {
+        return false;
+    };
+    let address = sleeper.wait.get().address();
+    let (signalled, signaller) = slot(address).get();
+    let has_missed_signal = signalled == address && address != 0 && signaller != sleeper.id;
+    let ends_run =
+        has_missed_signal && settings::plan().is_some_and(|plan| plan.extension.fourth.ends_at_missed_signal);
+    if !IS_RECORDED[usize::from(has_missed_signal)].replace(true) {
+        report::write(&Record::LongTimeout(LongTimeout {
+            thread: sleeper.id,
+            idle_ns,
+            has_missed_signal,
+            ends_run,
+        }));
+    }
+    ends_run
+}
