@@ -37,9 +37,51 @@ pub struct Counts {
     pub rare: RareWork,
     /// The rest.
     pub work: Work,
+    /// The part of all this that came before the first thread was created, if it is large.
+    pub start_up: StartUp,
+}
+
+/// What the single-threaded start-up of a run has done.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartUp {
+    /// Its scheduling points.
+    pub steps: u64,
+    /// What it adds to the cost of a plain run, and to that of a detection run.
+    pub costs: [Cost; 2],
+}
+
+impl StartUp {
+    /// A start-up that costs less is made again in each run.
+    const LEAST: Cost = 2_000;
+
+    /// The start-up of a run that has these counts when it creates its first thread, if later runs can be forked at its end.
+    pub fn of(counts: &Counts) -> Option<StartUp> {
+        let empty = Counts {
+            threads: counts.threads,
+            ..Counts::default()
+        };
+        let costs = [false, true].map(|detects| counts.cost(detects).saturating_sub(empty.cost(detects)));
+        (costs[1] >= StartUp::LEAST && !counts.is_interpreted).then_some(StartUp {
+            steps: counts.steps,
+            costs,
+        })
+    }
 }
 
 impl Counts {
+    /// The scheduling points after the start-up.
+    pub fn threaded_steps(&self) -> u64 {
+        self.steps.saturating_sub(self.start_up.steps)
+    }
+
+    /// The counts by which the first run of a test is charged, which makes the start-up itself.
+    pub fn with_whole_start_up(self) -> Counts {
+        Counts {
+            start_up: StartUp::default(),
+            ..self
+        }
+    }
+
     /// The cost of such a run with detection.
     pub fn detection_cost(&self) -> Cost {
         self.cost(true)
@@ -56,7 +98,7 @@ impl Counts {
         Counts { steps, ..self }
     }
 
-    /// The cost of such a run.
+    /// The cost of such a run. An eighth of its start-up counts, since most runs are forked after it, but not every start-up allows that.
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
@@ -89,6 +131,7 @@ impl Counts {
         ];
         let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
         let counted = products.into_iter().fold(0, u64::saturating_add) / 1000;
+        let counted = counted - self.start_up.costs[column].min(counted) / 8 * 7;
         match self.is_interpreted {
             true => INTERPRETER_START + counted * 5 / 2,
             false => counted,

@@ -38,6 +38,8 @@ pub enum Rule {
     Newest,
     /// The schedule with short time slices, for programs that try locks.
     ShortSlices,
+    /// The schedule whose pauses wait much longer than the first run took.
+    LongLag,
     /// A run of its own for each edge to a `free`.
     EdgesToFree,
     /// A run of its own for each other edge.
@@ -48,7 +50,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 16] = [
+    pub const ALL: [(Rule, &str); 17] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -62,6 +64,7 @@ impl Rule {
         (Rule::RankedPauses, "ranked-pauses"),
         (Rule::Newest, "newest"),
         (Rule::ShortSlices, "short-slices"),
+        (Rule::LongLag, "long-lag"),
         (Rule::EdgesToFree, "edges-to-free"),
         (Rule::SingleEdges, "single-edges"),
         (Rule::Pairs, "pairs"),

@@ -211,7 +211,7 @@ impl RunSummary {
 
     /// Whether it has many times the scheduling points of a beginning.
     pub fn is_long(&self) -> bool {
-        self.counts.steps >= Scope::LONG_STEPS
+        self.counts.threaded_steps() >= Scope::LONG_STEPS
     }
 
     /// The scheduling points of the first process, at least 1.

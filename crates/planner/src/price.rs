@@ -94,7 +94,10 @@ pub struct FirstRun {
 impl FirstRun {
     /// What it has cost.
     pub fn cost(&self) -> Cost {
-        self.counts.discounting(self.skipped).detection_cost()
+        self.counts
+            .with_whole_start_up()
+            .discounting(self.skipped)
+            .detection_cost()
     }
 
     /// The part of the price that no other test can take.
@@ -106,7 +109,7 @@ impl FirstRun {
     fn need(&self) -> Cost {
         let runs = self.edges + crate::schedules::FIXED;
         // A long test is searched in its beginning.
-        let parts = match self.counts.steps {
+        let parts = match self.counts.threaded_steps() {
             steps @ Scope::LONG_STEPS.. => steps / Scope::BEGINNING_STEPS,
             _ => 1,
         };

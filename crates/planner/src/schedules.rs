@@ -36,6 +36,8 @@ const MIN_PARALLEL_SLICE: u64 = 256;
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
+/// The scheduling points for which the pauses of one schedule may wait, however short the first run was.
+const LONG_LAG: u64 = 1 << 16;
 /// The shortest wait of [`Schedule::with_long_waits`].
 const LONG_WAIT_NS: u64 = 1_000_000_000;
 
@@ -301,6 +303,7 @@ impl Schedules {
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             // A paused thread rarely holds a lock that another one tries.
             3 if self.has_try_lock_edges && self.uses(Rule::ShortSlices) => self.short_slices(),
+            made if made == OPENING + 1 && self.uses(Rule::LongLag) => self.long_lag(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
             _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
         }
@@ -314,6 +317,13 @@ impl Schedules {
             if is_newest { Base::Newest } else { Base::Fifo },
             test.unwrap_or_default(),
         )
+    }
+
+    /// A schedule whose pauses last long enough for a loop to reach the code that it runs only now and then.
+    fn long_lag(&mut self) -> Schedule {
+        let mut schedule = self.pausing_at(self.frontier.locations().collect(), 0);
+        schedule.reversals.patience.0 = schedule.reversals.patience.0.max(LONG_LAG);
+        schedule
     }
 
     fn sliced(&mut self, base: Base, test: Test) -> Schedule {
@@ -447,6 +457,10 @@ impl Schedules {
         }
         let new = self.frontier.observe(&schedule.test, &processes);
         self.forgotten = 0;
+        // The edges that only a long lag has shown need one for their tests too.
+        if new > 0 && schedule.reversals.patience.0 == LONG_LAG {
+            self.reversals.patience.0 = self.reversals.patience.0.max(LONG_LAG);
+        }
         // Edges are too many if they outnumber the runs that may test a single one. Four tested ones count as one, since their tests are lost too.
         let edges = self.frontier.untested().count() + self.frontier.tested().count() / 4;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);

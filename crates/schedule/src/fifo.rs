@@ -40,7 +40,7 @@ pub struct Fifo {
     inherited: Option<(ThreadId, u64)>,
     /// The previous thread and its quantum, if that has ended before it took a lock.
     ended_before_lock: Option<(ThreadId, u32)>,
-    /// The previous thread and its quantum, if that has ended at an atomic operation.
+    /// The previous thread and its quantum, if that has ended at an atomic operation or in a loop of many scheduling points.
     ended_at_atomic: Option<(ThreadId, u32)>,
     /// By how much the next quantum varies.
     variation: u32,
@@ -121,7 +121,7 @@ impl Policy for Fifo {
         }
         if let Some((thread, quantum)) = self.ended_at_atomic {
             self.variation = self.rng.bits() as u32 % SHORTEST;
-            if q.cause == Cause::Blocked && self.used.saturating_add(SHORTEST) < quantum / BRIEF {
+            if matches!(q.cause, Cause::Blocked | Cause::Ended) && self.used.saturating_add(SHORTEST) < quantum / BRIEF {
                 self.count_poll(thread);
             }
         }
@@ -139,8 +139,10 @@ impl Policy for Fifo {
         {
             self.inherited = Some((q.running, count));
         }
-        let is_at_atomic = other.is_some() && matches!(next, Some(Operation::Atomic(_)));
-        self.ended_at_atomic = is_at_atomic.then_some((q.running, self.quantum));
+        // A loop that polls may use up its back edges before its quantum.
+        let is_busy_loop = q.cause == Cause::Spin && self.used >= BRIEF * SHORTEST;
+        let is_at_atomic = other.is_some() && (is_busy_loop || matches!(next, Some(Operation::Atomic(_))));
+        self.ended_at_atomic = is_at_atomic.then_some((q.running, if is_busy_loop { self.used } else { self.quantum }));
         let run = other.unwrap_or_else(|| q.oldest_or_running());
         (self.used, self.quantum) = (0, self.quantum_of(run, q.cause));
         Answer::run(run)

@@ -144,6 +144,8 @@ pub enum Record {
     LongTimeout(LongTimeout),
     /// A signal's handler has run, or a near timer could have made one run. A process writes this once.
     HandlesSignals,
+    /// The process creates its first thread after a long start-up.
+    StartUp(deadheat_model::cost::StartUp),
 }
 
 /// A wait for a condition variable or a futex has timed out after a second or more in which all threads waited.

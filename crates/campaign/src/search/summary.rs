@@ -25,6 +25,10 @@ pub fn of(run: &Run) -> RunSummary {
     let ended = records.ended.as_ref();
     let switches = records.switches.decoded();
     let steps = |steps| thread_steps(switches.filter(|switch| switch.process == ProcessName::FIRST), steps);
+    let mut thread_steps = ended.map(|ended| steps(ended.steps)).unwrap_or_default();
+    if let Some(main) = thread_steps.first_mut() {
+        *main = main.saturating_sub(records.start_up.steps);
+    }
     RunSummary {
         end: match () {
             () if Outcome::of(run).inconclusive() => RunEnd::Stopped,
@@ -32,7 +36,7 @@ pub fn of(run: &Run) -> RunSummary {
             () => RunEnd::Passed,
         },
         counts: records.counts(),
-        thread_steps: ended.map(|ended| steps(ended.steps)).unwrap_or_default(),
+        thread_steps,
         wakes: ended.is_some_and(|ended| ended.wakes > 0),
         tries_locks: records.tries_locks,
         handles_signals: records.handles_signals,

@@ -163,6 +163,8 @@ pub struct Records {
     pub lock_words: Vec<u64>,
     /// See [`Record::TriesLocks`].
     pub tries_locks: bool,
+    /// The [`Record::StartUp`] of the first process.
+    pub start_up: deadheat_model::cost::StartUp,
     /// See [`Record::HandlesSignals`].
     pub handles_signals: bool,
     /// See [`Record::LongTimeout`].
@@ -364,6 +366,8 @@ impl Records {
             Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::MayNotice(residue) => _ = self.may_notice.insert(residue),
             Record::TriesLocks => self.tries_locks = true,
+            Record::StartUp(start_up) if process == 0 => self.start_up = start_up,
+            Record::StartUp(_) => {}
             Record::HandlesSignals => self.handles_signals = true,
             Record::LongTimeout(record) => self.long_timeouts.push(Of { process, record }),
             Record::Work(work) => self.work.push(work),

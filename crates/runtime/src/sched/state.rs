@@ -7,6 +7,7 @@ use crate::thread::Thread;
 use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_model::ThreadId;
+use deadheat_model::cost::StartUp;
 use deadheat_schedule::{AnyPolicy, Enabled};
 use deadheat_wire::extension::Ending;
 
@@ -73,6 +74,8 @@ pub struct Scheduler {
     pub(super) plain_steps: Cell<u64>,
     /// The step of the next snapshot.
     pub(super) next_snapshot: Cell<u64>,
+    /// What the run had done when it created its first thread.
+    pub(super) start_up: Cell<StartUp>,
     /// The cost at which the run ends; 0 if there is none.
     pub(super) max_cost: Cell<u64>,
     /// `main` has returned, or `exit` was called.
@@ -138,6 +141,10 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     plain_steps: Cell::new(0),
     next_snapshot: Cell::new(FIRST_SNAPSHOT),
     iterations: Cell::new(0),
+    start_up: Cell::new(StartUp {
+        steps: 0,
+        costs: [0; 2],
+    }),
     max_cost: Cell::new(0),
     is_exiting: Cell::new(false),
     next_hurry: Cell::new(u64::MAX),

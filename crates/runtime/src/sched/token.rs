@@ -389,6 +389,7 @@ pub fn forked(t: &Thread) {
     progress();
     s.step.set(0);
     crate::base::work::reset();
+    s.start_up.take();
     t.since.set(0);
     t.points.set(0);
     s.trail.restart();

@@ -16,6 +16,7 @@ impl Records {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
+            start_up: self.start_up,
             rare: self.rare_work,
             needs_restart: self.rare_work.connections > 0 && self.may_notice.contains(&Residue::Ports),
             is_interpreted: !self.labels.is_empty(),

@@ -6,7 +6,7 @@ use crate::sched::state::Scheduler;
 use crate::sched::{runaway, stall, stuck};
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, table};
-use deadheat_model::cost::Counts;
+use deadheat_model::cost::{Counts, StartUp};
 use deadheat_wire::extension::Ending;
 
 /// So does one that has waited this many nanoseconds for the outside.
@@ -113,6 +113,11 @@ impl Scheduler {
 
     /// The cost of this process so far.
     fn cost(&self) -> u64 {
+        self.counts()
+            .cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
+    }
+
+    fn counts(&self) -> Counts {
         let counts = Counts {
             rare: crate::base::work::rare().unwrap_or_default(),
             threads: table::all().count().into(),
@@ -125,9 +130,9 @@ impl Scheduler {
             sites: 0,
             atomics: crate::base::work::atomic_variables(),
             work: crate::base::work::total(),
+            start_up: self.start_up.get(),
         };
-        let counts = counts.discounting(crate::base::work::repeated_steps());
-        counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
+        counts.discounting(crate::base::work::repeated_steps())
     }
 
     /// The run ends after about this many further scheduling points at the latest.
@@ -139,6 +144,10 @@ impl Scheduler {
 
     /// The program creates its first thread.
     pub fn bound_from_here(&self) {
+        if let Some(start_up) = StartUp::of(&self.counts()).filter(|_| !self.others.get()) {
+            self.start_up.set(start_up);
+            crate::base::report::write(&deadheat_wire::record::Record::StartUp(start_up));
+        }
         let of_ending = match self.ending.get() {
             Ending::Bounded { steps } => Some(steps),
             _ => None,
