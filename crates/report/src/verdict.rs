@@ -23,8 +23,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
     }
     if stats.complete.get() {
         let more = match stats.effort {
-            Some(Effort::Quick) if stats.scenarios.is_some() => ". Only a few schedules were checked (--effort quick).",
-            Some(Effort::Quick) => ". Only the default schedule was checked (--effort quick).",
+            Some(Effort::Quick) => ". Only a few schedules were checked (--effort quick).",
             _ if disabled.is_empty() => "",
             _ => ".",
         };

@@ -1,8 +1,9 @@
-//! `cargo xtask test`: the installation that we ship, lint, every Rust test and every case.
+//! `cargo xtask test`: the installation that we ship, lint, the Rust tests and a cross-section of the cases.
 //!
 //! There are two builds, side by side: the installation, exactly as `make` builds it, and the test programs. Each test then
 //! runs in a process of its own, in one queue with the cases. `--quick` is for `make check`: it installs the debug build of
-//! the tool, and runs the unit tests, the compatibility tests and one case of each kind.
+//! the tool, and runs the unit tests, the compatibility tests and one case of each kind. `--long` adds the tests
+//! in `long-tests.txt` and the other cases, for which `make test` has no time.
 
 mod programs;
 
@@ -16,7 +17,7 @@ use crate::lint::{self, Lint};
 use crate::queue::{self, Status, Task};
 use crate::{Outcome, build};
 
-const USAGE: &str = "usage: cargo xtask test [--quick] [--no-cases] [--filter TEXT] [-j N]";
+const USAGE: &str = "usage: cargo xtask test [--quick | --long] [--no-cases] [--filter TEXT] [-j N]";
 
 /// Debian 13's default compiler, and the oldest that has a pass.
 const OLDEST_CLANG: &str = "clang-19";
@@ -26,6 +27,9 @@ const OLDEST_CLANG_CASES: [&str; 3] = [
     "cpp/guards/scope_ended.cpp",
     "c/juliet/global_12.c",
 ];
+
+/// The Rust tests that only `--long` and `make test-full` run, one in each line.
+const LONG_TESTS: &str = include_str!("../long-tests.txt");
 
 /// Parts of the names of the tests that `--quick` runs.
 const QUICK_TESTS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
@@ -50,6 +54,7 @@ const SELF_CONTAINED: [&str; 8] = [
 #[derive(Default)]
 struct Options {
     is_quick: bool,
+    is_long: bool,
     has_no_cases: bool,
     /// Only tasks whose name contains this run.
     filter: String,
@@ -62,6 +67,7 @@ impl Options {
         while let Some(argument) = rest.next() {
             match argument.as_str() {
                 "--quick" => options.is_quick = true,
+                "--long" => options.is_long = true,
                 "--no-cases" => options.has_no_cases = true,
                 "--filter" => options.filter = rest.next()?.clone(),
                 "-j" => options.workers = Some(rest.next()?.parse().ok().filter(|workers| *workers > 0)?),
@@ -73,6 +79,9 @@ impl Options {
 
     fn chosen<'a>(&self, mut tasks: Vec<Task<'a>>) -> Vec<Task<'a>> {
         tasks.retain(|task| task.name.contains(&self.filter));
+        // A test that is asked for by its name runs however long it is.
+        let runs_all = self.is_long || !self.filter.is_empty();
+        tasks.retain(|task| runs_all || LONG_TESTS.lines().all(|name| name != task.name));
         tasks
     }
 }
@@ -125,7 +134,9 @@ fn case_tasks<'a>(options: &Options, cases: &'a [Case], tool: &'a Path) -> Resul
         (false, true) => vec![vec!["--smoke"]],
         (false, false) => {
             let with_oldest = OLDEST_CLANG_CASES.map(|case| vec!["--clang", OLDEST_CLANG, "--filter", case]);
-            [&[vec!["--varied"]], &with_oldest[..]].concat()
+            let mut varied = vec!["--varied"];
+            varied.extend((!options.is_long).then_some("--cross-section"));
+            [&[varied], &with_oldest[..]].concat()
         }
     };
     let mut tasks = Vec::new();

@@ -69,7 +69,10 @@ fn depth(stats: &Stats) -> (&'static str, String, Option<String>) {
         }
         (true, Some(Effort::Quick)) => (
             "complete",
-            " in the default schedule".into(),
+            match stats.schedules {
+                0 | 1 => " in the default schedule".into(),
+                _ => format!(" in {schedules}"),
+            },
             further("leave out `--effort quick`"),
         ),
         (true, effort) => {
