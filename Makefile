@@ -27,12 +27,12 @@ check:
 	$(XTASK) deps
 	$(XTASK) test --quick
 
-# Lint, every test, and every case, with the build that we ship.
+# Lint, all but the longest tests, and a cross-section of the cases, with the build that we ship.
 test:
 	$(XTASK) deps --tests
 	$(XTASK) test
 
-# The same, then the tests with the debug build of the tool, the slow tests, and every case at every optimisation level
+# The same, then all tests with the debug build of the tool, the slow ones too, and every case at every optimisation level
 # and with nine seeds.
 test-full: test
 	$(XTASK) deps --full

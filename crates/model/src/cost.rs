@@ -56,8 +56,14 @@ impl StartUp {
 
     /// The start-up of a run that has these counts when it creates its first thread, if later runs can be forked at its end.
     pub fn of(counts: &Counts) -> Option<StartUp> {
+        // Each fork pays again for the memory that the start-up has allocated.
+        let work = Work {
+            allocated_bytes: counts.work.allocated_bytes,
+            ..Work::default()
+        };
         let empty = Counts {
             threads: counts.threads,
+            work,
             ..Counts::default()
         };
         let costs = [false, true].map(|detects| counts.cost(detects).saturating_sub(empty.cost(detects)));

@@ -1,6 +1,6 @@
 //! The edge search over the accesses of proven races, which looks for failures that need several of them in a certain order.
 //!
-//! Its runs have no detection. What racing threads do depends on values that no edge shows, so half of its schedules are random.
+//! Its runs have no detection. What racing threads do depends on values that no edge shows, which the ranked pauses in half of its schedules vary.
 
 use crate::effort::{Allowance, BATCH, Settings};
 use crate::item::{Choice, Item, Observation, RandomRun, RunEnd};
@@ -68,11 +68,8 @@ impl Search for AccessEdges {
         } else {
             BATCH.min(self.limit - self.runs)
         };
-        let next = |n: u32| match n % 2 {
-            0 => schedules.next(self.limit),
-            _ => schedules.random(),
-        };
-        (0..size).map(next).map(Choice::Search).map(item).collect()
+        let next = |_| item(Choice::Search(schedules.next(self.limit)));
+        (0..size).map(next).collect()
     }
 
     fn apply(&mut self, settings: &Settings, item: &Item, result: &Observation) {

@@ -303,7 +303,7 @@ impl Schedules {
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             // A paused thread rarely holds a lock that another one tries.
             3 if self.has_try_lock_edges && self.uses(Rule::ShortSlices) => self.short_slices(),
-            made if made == OPENING + 1 && self.uses(Rule::LongLag) => self.long_lag(),
+            made if made == OPENING + 1 && self.uses(Rule::LongLag) && self.uses(Rule::EdgeTests) => self.long_lag(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
             _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
         }
@@ -344,8 +344,8 @@ impl Schedules {
         u32::try_from((self.policies.steps / MAX_SWITCHES).max(least)).unwrap_or(u32::MAX)
     }
 
-    /// A random schedule without pauses, whatever tests are left.
-    pub fn random(&mut self) -> Schedule {
+    /// A random schedule without pauses.
+    fn random(&mut self) -> Schedule {
         let number = self.random;
         self.random += 1;
         let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));

@@ -16,7 +16,6 @@ impl Records {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
-            start_up: self.start_up,
             rare: self.rare_work,
             needs_restart: self.rare_work.connections > 0 && self.may_notice.contains(&Residue::Ports),
             is_interpreted: !self.labels.is_empty(),
@@ -25,6 +24,10 @@ impl Records {
                 .unwrap_or(0),
             ..Counts::default()
         };
+        // Other runs are mostly made from scratch.
+        if counts.processes == 0 && !counts.needs_restart {
+            counts.start_up = self.start_up;
+        }
         for ended in self.ended.iter().chain(&self.children) {
             counts.threads += u64::from(ended.threads);
             counts.steps += ended.steps;
