@@ -61,6 +61,8 @@ struct Signals {
     process: Cell<u64>,
     /// Those that were last sent to the process, and not to one thread.
     for_process: Cell<u64>,
+    /// Those of them that another process has sent.
+    from_outside: Cell<u64>,
     /// Read from descriptors.
     watched: Cell<u64>,
     installed: Cell<bool>,
@@ -72,6 +74,7 @@ static SIGNALS: Shared<Signals> = Shared(Signals {
     sent: Held::new(Vec::new()),
     process: Cell::new(0),
     for_process: Cell::new(0),
+    from_outside: Cell::new(0),
     watched: Cell::new(0),
     installed: Cell::new(false),
 });
@@ -159,7 +162,8 @@ pub fn may_come() -> bool {
 
 /// Directs what came to threads.
 pub fn collect() {
-    let mut came = ARRIVED.swap(0, AcqRel);
+    let arrived = ARRIVED.swap(0, AcqRel);
+    let mut came = arrived;
     if crate::os::clock::timer_fired() {
         came |= bit(libc::SIGALRM);
     }
@@ -170,6 +174,9 @@ pub fn collect() {
         let signal = came.trailing_zeros() as i32 + 1;
         came &= came - 1;
         post(signal);
+        if arrived & bit(signal) != 0 && signals.infos[signal as usize].get()[1] as i32 == libc::SI_USER {
+            signals.from_outside.update(|old| old | bit(signal));
+        }
     }
 }
 
@@ -195,6 +202,7 @@ fn taker(signal: i32) -> Option<&'static Thread> {
 /// A signal is pending for the process.
 pub fn post(signal: i32) {
     SIGNALS.for_process.update(|old| old | bit(signal));
+    SIGNALS.from_outside.update(|old| old & !bit(signal));
     match taker(signal) {
         Some(t) => t.pending.update(|old| old | bit(signal)),
         None if watched(signal) => {
@@ -208,9 +216,22 @@ pub fn post(signal: i32) {
     }
 }
 
-/// The signals that any thread may handle, because they were last sent to the process.
-pub fn for_process() -> u64 {
-    SIGNALS.for_process.get()
+/// The pending signals of this thread that the kernel could have given to another one.
+///
+/// Linux prefers the main thread unless that blocks the signal, as it does inside the handler. Only a signal from another process can come
+/// again just then. A thread keeps any signal that ends its wait, since the program may count on that.
+pub fn movable(t: &Thread) -> u64 {
+    let mut pending = t.pending.get() & SIGNALS.for_process.get();
+    if t.id == ThreadId::MAIN {
+        pending &= SIGNALS.from_outside.get();
+    }
+    let ends_wait = |signal: i32| match t.wait.get() {
+        Wait::None | Wait::Lock(..) | Wait::Join(_) | Wait::Condition(_) => false,
+        Wait::Descriptors | Wait::Retry => handler(signal).flags & libc::SA_RESTART == 0 || t.timed(),
+        _ => true,
+    };
+    let movable = (1..=64).filter(|signal| pending & bit(*signal) != 0 && !ends_wait(*signal));
+    movable.fold(0, |set, signal| set | bit(signal))
 }
 
 /// The signal of a timer of the processor's time comes to a thread that uses that: by turns to the running one and to those

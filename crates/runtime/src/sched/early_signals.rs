@@ -1,8 +1,8 @@
 //! Lets asynchronous signals arrive where they do most harm, in the runs whose plan asks for that.
 //!
-//! A signal for the process may be handled by any thread that does not block it, and a timer may expire at any point of a slow thread.
+//! A timer may expire at any point of a slow thread.
 //! So the first time that a thread takes each lock, or waits at each object, a near timer expires. A thread that has taken a lock also
-//! handles the signals for the process that are still pending in another thread.
+//! handles the signals that are still pending in another thread, if the kernel [could have chosen it](signals::movable).
 
 use crate::base::held::Held;
 use crate::base::settings;
@@ -54,7 +54,7 @@ pub fn in_critical_section(t: &Thread, lock: u64) {
     expire_timer(t, lock);
     signals::collect();
     for other in table::threads().filter(|other| other.id != t.id) {
-        let taken = other.pending.get() & signals::for_process() & !t.mask.get();
+        let taken = signals::movable(other) & !t.mask.get();
         other.pending.update(|old| old & !taken);
         t.pending.update(|old| old | taken);
     }
