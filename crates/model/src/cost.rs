@@ -44,9 +44,9 @@ pub struct Counts {
 /// What the single-threaded start-up of a run has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartUp {
-    /// Its scheduling points.
+    /// The scheduling points before the first thread was created.
     pub steps: u64,
-    /// What it adds to the cost of a plain run, and to that of a detection run.
+    /// What the start-up adds to the cost of a plain run, and to that of a detection run.
     pub costs: [Cost; 2],
 }
 

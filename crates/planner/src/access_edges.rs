@@ -1,6 +1,6 @@
 //! The edge search over the accesses of proven races, which looks for failures that need several of them in a certain order.
 //!
-//! Its runs have no detection. What racing threads do depends on values that no edge shows, which the ranked pauses in half of its schedules vary.
+//! Its runs have no detection. What racing threads do depends on values that no edge shows, so half of its schedules have ranked pauses.
 
 use crate::effort::{Allowance, BATCH, Settings};
 use crate::item::{Choice, Item, Observation, RandomRun, RunEnd};

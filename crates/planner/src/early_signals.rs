@@ -8,7 +8,7 @@ use crate::policies::Policies;
 use crate::search::{Context, Search, View};
 use deadheat_wire::plan::Policy;
 
-/// See the module.
+/// The search that makes the runs with early timers and signals, in a program that handles signals.
 #[derive(Debug, Default)]
 pub(crate) struct EarlySignals {
     runs: u32,

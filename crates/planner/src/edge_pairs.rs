@@ -18,13 +18,13 @@ const MAX_WAITING: usize = 4096;
 enum Priority {
     /// No run showed the pair before.
     NewPair,
-    /// Its run has a new set of pairs.
+    /// The run that showed the pair has a new set of pairs.
     NewOrder,
-    /// The same, but the source lies in the part that the run shares with an earlier one.
+    /// The run has a new set of pairs, but the pair's source lies in the part that it shares with an earlier run.
     InPrefix,
 }
 
-/// See the module.
+/// The queue of the pairs of locations that wait for a test with a short pause.
 #[derive(Debug, Default)]
 pub(crate) struct EdgePairs {
     seen: HashSet<(u64, u64)>,

@@ -82,7 +82,7 @@ pub struct Finding {
     /// Further inputs under which its statements are suspicious, of those that were looked at: names in the store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<String>,
-    /// Those of `inputs` that have only predicted what another input has shown. Their own threads may well order the accesses.
+    /// The entries of `inputs` that have only predicted this finding, while another input has shown it. Such a test does not fail.
     #[serde(skip)]
     pub predicting_inputs: BTreeSet<String>,
     /// Names of the tests that show it, in the report of a suite.

@@ -36,7 +36,7 @@ pub enum Effect {
     Writes(Part),
     /// It involves signals, other processes or the network.
     External,
-    /// It gives a socket an address, or connects to one.
+    /// The function binds a socket, makes it listen, or connects it.
     Addresses,
 }
 

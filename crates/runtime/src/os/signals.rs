@@ -59,9 +59,9 @@ struct Signals {
     sent: Held<Vec<Sent>>,
     /// Pending for the process: every thread blocks them.
     process: Cell<u64>,
-    /// Those that were last sent to the process, and not to one thread.
+    /// The signals that were last sent to the process, and not to one thread.
     for_process: Cell<u64>,
-    /// Those of them that another process has sent.
+    /// The signals that were last sent by another process.
     from_outside: Cell<u64>,
     /// Read from descriptors.
     watched: Cell<u64>,
