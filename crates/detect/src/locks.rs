@@ -118,6 +118,17 @@ impl HappensBefore {
         self.threads.get(thread.index()).map_or(&[], |t| &t.held[..])
     }
 
+    /// The set with one lock more.
+    pub fn with_lock(&mut self, set: Lockset, lock: LockId, mode: LockMode) -> Lockset {
+        self.locksets.with(set, lock, mode)
+    }
+
+    /// Gives the thread another lockset for one access, without any edge. The caller restores the set that is returned.
+    #[inline]
+    pub fn replace_lockset(&mut self, thread: ThreadId, set: Lockset) -> Lockset {
+        core::mem::replace(&mut self.threads[thread.index()].lockset, set)
+    }
+
     /// The thread has taken the lock.
     pub fn acquired(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
         self.drain_stores(thread);

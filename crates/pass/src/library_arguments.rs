@@ -9,7 +9,6 @@ use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind::{self, Read, ReadWrite, Write};
 use deadheat_wire::format::{self, Argument, Precision};
 use deadheat_wire::measure::Measure;
-use deadheat_wire::object::FLAG_STREAM;
 use llvm_sys::LLVMIntPredicate::LLVMIntEQ;
 use llvm_sys::core::*;
 
@@ -113,11 +112,7 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut V
     };
     let position = if is_checked { checked } else { plain };
     let Some(format) = pointer(position) else { return };
-    let flags = FLAG_STREAM * u8::from(matches!(name, "printf" | "fprintf"));
-    let mut read = |pointer: Value, extent: Extent| {
-        let read = Statement::access(call, Read, pointer, extent);
-        found.push(Statement { flags, ..read });
-    };
+    let mut read = |pointer: Value, extent: Extent| found.push(Statement::access(call, Read, pointer, extent));
     let variable = |number: u32| pointer(position + 1 + number).filter(|string| !is_constant(*string));
     let is_literal = is_constant(format) && !llvm!(LLVMIsAGlobalVariable(format)).is_null();
     ir.position(call, call);

@@ -11,7 +11,7 @@ use crate::{lock_lifetime, measured};
 use crate::statement::{Extent, Statement, result_of};
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::measure::Measure;
-use deadheat_wire::object::{FLAG_INEXACT, FLAG_STREAM, FLAG_VOLATILE};
+use deadheat_wire::object::{FLAG_INEXACT, FLAG_VOLATILE};
 use llvm_sys::LLVMIntPredicate;
 use llvm_sys::core::*;
 
@@ -40,38 +40,15 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
         let (name, checked) = (plain.unwrap_or(&name), plain.is_some());
         let first = call.found.len();
         let Call { ir, call, found } = call.library(name, checked);
+        filled_buffers::of_call(ir, call, name, checked, found);
+        crate::library_arguments::of_call(ir, call, name, checked, found);
+        crate::stream_locks::of_call(ir, call, name, checked, &mut found[first..]);
         if !checked {
             descriptors::of_call(ir, call, name, found);
             lock_lifetime::of_call(call, name, found);
             crate::variable_lifetime::of_call(ir, call, name, found);
         }
-        filled_buffers::of_call(ir, call, name, checked, found);
-        crate::library_arguments::of_call(ir, call, name, checked, found);
-        if locks_stream(name) {
-            found[first..]
-                .iter_mut()
-                .for_each(|statement| statement.flags |= FLAG_STREAM);
-        }
     }
-}
-
-/// Whether a function holds its stream's lock while it uses the caller's buffers.
-fn locks_stream(name: &str) -> bool {
-    let name = name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_");
-    matches!(
-        name,
-        "fread"
-            | "fgets"
-            | "gets"
-            | "getline"
-            | "getdelim"
-            | "__getdelim"
-            | "fscanf"
-            | "scanf"
-            | "fwrite"
-            | "fputs"
-            | "puts"
-    )
 }
 
 /// Stands for the position that `strtok` keeps between its calls: one variable in a linked program.

@@ -3,10 +3,11 @@
 //! The instruction stays, and a program without the runtime keeps its value.
 
 use crate::assembly_syntax::{self, Argument, Statement};
-use crate::ir::{self, C_CONVENTION, Ir, Type, Value, llvm};
+use crate::ir::{self, Ir, Type, Value, llvm};
+use crate::runtime_calls::WordFunction;
 use crate::{assembly_operands, inline_assembly};
 use llvm_sys::core::*;
-use llvm_sys::{LLVMIntPredicate, LLVMLinkage, LLVMOpcode, LLVMTypeKind};
+use llvm_sys::{LLVMOpcode, LLVMTypeKind};
 use std::collections::HashMap;
 
 /// The registers with the low and the high half of the count.
@@ -146,34 +147,13 @@ pub fn route(ir: &Ir, function: Value) {
         let Some(count) = Count::of(ir, call) else {
             continue;
         };
-        let ty = ir.function_type(ir.i64, &[ir.i64]);
-        let (routed, direct) = (ir.weak_function("dh_time_stamp", ty, C_CONVENTION), identity(ir, ty));
+        let function = WordFunction::declare(ir, "dh_time_stamp");
         ir.position(call, call);
         // The new value is made from a copy, so that all uses of the original can be replaced.
         let copy = llvm!(LLVMInstructionClone(call));
         llvm!(LLVMInsertIntoBuilder(ir.builder, copy));
-        let is_linked = ir.compare(LLVMIntPredicate::LLVMIntNE, routed, llvm!(LLVMConstNull(ir.ptr)));
-        let callee = ir.select(is_linked, routed, direct);
-        let result = count.replaced(ir, copy, |real| ir.call(ty, callee, &[real]));
+        let result = count.replaced(ir, copy, |real| function.call(ir, real));
         llvm!(LLVMReplaceAllUsesWith(call, result));
         llvm!(LLVMInstructionEraseFromParent(call));
     }
-}
-
-/// The module's function that returns its argument.
-fn identity(ir: &Ir, ty: Type) -> Value {
-    let name = c"dh_real_time_stamp".as_ptr();
-    let known = llvm!(LLVMGetNamedFunction(ir.module, name));
-    if !known.is_null() {
-        return known;
-    }
-    llvm!({
-        let function = LLVMAddFunction(ir.module, name, ty);
-        LLVMSetLinkage(function, LLVMLinkage::LLVMInternalLinkage);
-        let block = LLVMAppendBasicBlockInContext(ir.context, function, c"".as_ptr());
-        LLVMPositionBuilderAtEnd(ir.builder, block);
-        LLVMSetCurrentDebugLocation2(ir.builder, std::ptr::null_mut());
-        LLVMBuildRet(ir.builder, LLVMGetParam(function, 0));
-        function
-    })
 }

@@ -40,6 +40,7 @@ pub mod sharing;
 pub mod single_run;
 pub mod spin;
 pub mod statements;
+pub mod stream_locks;
 pub mod stuck_threads;
 pub mod successions;
 pub mod suspicions;

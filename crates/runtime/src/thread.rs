@@ -113,6 +113,8 @@ pub struct Thread {
     pub region: Cell<InRegion>,
     /// Its accesses are ignored, since the lock that protects them is not watched.
     pub is_hidden: Cell<bool>,
+    /// The stream of its latest stdio call that accesses a buffer.
+    pub stream: Cell<u64>,
     /// It is inside the real allocator.
     pub allocates: Cell<bool>,
     /// Above zero: its reads, its writes are not to be looked at.
@@ -226,6 +228,7 @@ impl Thread {
             keep: Cell::new(0),
             region: Cell::new(InRegion::Outside),
             is_hidden: Cell::new(false),
+            stream: Cell::new(0),
             allocates: Cell::new(false),
             ignores: Cell::new([0; 2]),
             idled: Cell::new(0),

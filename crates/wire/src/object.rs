@@ -104,8 +104,12 @@ pub const FLAG_SYNC_OBJECT: u8 = FLAG_BITFIELD;
 pub const FLAG_INEXACT: u8 = 32;
 /// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.
 pub const FLAG_SENT: u8 = 64;
-/// Flag: the C library makes the access while it holds the lock of a stream.
+/// Flag: the C library makes the access while it holds the lock of a stream, which the last call of `dh_uses_stream` has named.
 pub const FLAG_STREAM: u8 = 128;
+/// The argument of `dh_uses_stream` that stands for `stdin`.
+pub const STANDARD_INPUT: u64 = 0;
+/// The argument of `dh_uses_stream` that stands for `stdout`.
+pub const STANDARD_OUTPUT: u64 = 1;
 /// Flag of a read-modify-write, which is no call on a stream: it may be made on an old value. An update has a `LoadResult` site
 /// behind it, and a compare-exchange an `ExpectedValue` site before it.
 pub const FLAG_MAY_BE_STALE: u8 = FLAG_STREAM;

@@ -9,8 +9,8 @@ use crate::program::statement::Statement;
 use deadheat_confirm::Case;
 use deadheat_confirm::candidate::meetings;
 use deadheat_confirm::records::Of;
-use deadheat_model::{FindingKind, ObjectKind, SiteId};
-use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_STREAM, FLAG_VOLATILE};
+use deadheat_model::{FindingKind, SiteId};
+use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_VOLATILE};
 use deadheat_wire::plan::{Scheduling, Side, Targets};
 use deadheat_wire::record::{Channel, Pair, Stack, Witness};
 use serde::{Deserialize, Serialize};
@@ -86,8 +86,7 @@ impl Candidates {
                 continue;
             };
             let known = named.get(&(a.min(b), a.max(b))).copied();
-            let is_harmless = || under_stream_locks(pair, sites) || is_atomic_on_machine(pair, sites);
-            if known.is_some_and(|precise| precise || !pair.precise) || is_harmless() {
+            if known.is_some_and(|precise| precise || !pair.precise) || is_atomic_on_machine(pair, sites) {
                 continue;
             }
             named.insert((a.min(b), a.max(b)), pair.precise);
@@ -164,44 +163,54 @@ fn worth_listing<'p>(pairs: &'p [Of<Pair>], sites: &SiteIndex) -> Vec<&'p Of<Pai
     let lifetime = |witness: &Witness| sites.lifetime(witness.access.site);
     let ordinary = |pair: &&Of<Pair>| lifetime(&pair.first).or(lifetime(&pair.second)).is_none();
     let racing = pairs.iter().filter(ordinary).filter(|pair| pair.precise);
-    let racing: HashSet<SiteId> = racing.flat_map(|p| [p.first.access.site, p.second.access.site]).collect();
-    let repeats = |one: &Witness, other: &Witness| lifetime(one) == Some(Lifetime::Starts) && racing.contains(&other.access.site);
-    let is_news = |pair: &Of<Pair>| pair.precise && !repeats(&pair.first, &pair.second) && !repeats(&pair.second, &pair.first);
-    without_needless_unlocks(pairs.iter().filter(|pair| ordinary(pair) || is_news(pair)).collect(), sites)
+    let racing: HashSet<SiteId> = racing
+        .flat_map(|p| [p.first.access.site, p.second.access.site])
+        .collect();
+    let repeats =
+        |one: &Witness, other: &Witness| lifetime(one) == Some(Lifetime::Starts) && racing.contains(&other.access.site);
+    let is_news =
+        |pair: &Of<Pair>| pair.precise && !repeats(&pair.first, &pair.second) && !repeats(&pair.second, &pair.first);
+    without_needless_unlocks(
+        pairs.iter().filter(|pair| ordinary(pair) || is_news(pair)).collect(),
+        sites,
+    )
 }
 
 /// An unlock counts only if nothing ordered it with the other access, and no other use of the lock races with that access.
 fn without_needless_unlocks<'p>(mut pairs: Vec<&'p Of<Pair>>, sites: &SiteIndex) -> Vec<&'p Of<Pair>> {
     // Whether a pair's use of a lock is an unlock, and the lock's address with the other statement.
     let use_of_lock = |pair: &Pair| {
-        let is_use = |(own, _): &(&Witness, &Witness)| !own.access.kind.writes() && sites.is_on_sync_object(own.access.site);
-        let (own, other) = [(&pair.first, &pair.second), (&pair.second, &pair.first)].into_iter().find(is_use)?;
+        let is_use =
+            |(own, _): &(&Witness, &Witness)| !own.access.kind.writes() && sites.is_on_sync_object(own.access.site);
+        let (own, other) = [(&pair.first, &pair.second), (&pair.second, &pair.first)]
+            .into_iter()
+            .find(is_use)?;
         let address = own.access.bytes.start;
-        Some((own.held.iter().any(|lock| lock.object.address == address), (address, other.access.site)))
+        Some((
+            own.held.iter().any(|lock| lock.object.address == address),
+            (address, other.access.site),
+        ))
     };
-    let uses = pairs.iter().filter(|pair| pair.precise).filter_map(|pair| use_of_lock(pair));
-    let racing: HashSet<_> = uses.filter_map(|(is_unlock, key)| (!is_unlock).then_some(key)).collect();
-    pairs.retain(|pair| use_of_lock(pair).is_none_or(|(is_unlock, key)| !is_unlock || pair.precise && !racing.contains(&key)));
+    let uses = pairs
+        .iter()
+        .filter(|pair| pair.precise)
+        .filter_map(|pair| use_of_lock(pair));
+    let racing: HashSet<_> = uses
+        .filter_map(|(is_unlock, key)| (!is_unlock).then_some(key))
+        .collect();
+    pairs.retain(|pair| {
+        use_of_lock(pair).is_none_or(|(is_unlock, key)| !is_unlock || pair.precise && !racing.contains(&key))
+    });
     pairs
-}
-
-/// Whether a lock that the C library takes inside a call may keep the two apart. The call's site stands outside that lock, and
-/// does not tell of which stream it is. Two calls that fill one buffer are taken to share their stream, and a call that prints it is not.
-fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
-    let in_call = |w: &Witness| {
-        sites
-            .site(w.access.site)
-            .is_some_and(|site| site.desc.flags & FLAG_STREAM != 0 && !site.desc.kind.is_atomic())
-    };
-    let holds = |w: &Witness| w.held.iter().any(|lock| lock.kind == ObjectKind::Stream);
-    let (a, b) = (&pair.first, &pair.second);
-    let both_fill = a.access.kind.writes() && b.access.kind.writes();
-    in_call(a) && (holds(b) || in_call(b) && both_fill) || holds(a) && in_call(b)
 }
 
 /// Whether it pairs assembly with a volatile access to one word. The language has no rules for that, and x86-64 makes both atomic.
 fn is_atomic_on_machine(pair: &Pair, sites: &SiteIndex) -> bool {
-    let has = |w: &Witness, flag: u8| sites.site(w.access.site).is_some_and(|site| site.desc.flags & flag != 0);
+    let has = |w: &Witness, flag: u8| {
+        sites
+            .site(w.access.site)
+            .is_some_and(|site| site.desc.flags & flag != 0)
+    };
     let is_assembly = |w: &Witness| w.access.kind.is_atomic() && has(w, FLAG_ASSEMBLY);
     let is_volatile = |w: &Witness| w.access.bytes.len <= 8 && has(w, FLAG_VOLATILE);
     let (a, b) = (&pair.first, &pair.second);

@@ -7,7 +7,7 @@ use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
 use crate::base::report;
-use crate::detect::{annotations, check, clocks, unseen};
+use crate::detect::{annotations, check, clocks, stream_locks, unseen};
 use crate::memory::{self, stack, stacks};
 use crate::site::{self, Site};
 use crate::thread::table;
@@ -98,13 +98,14 @@ pub fn access(
     (bytes, frame): (ByteRange, Frame),
     granules: impl Iterator<Item = (u64, u8)>,
 ) {
-    let (Some(run), Some(clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
+    let (Some(run), Some(mut clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
         return;
     };
     if table::all().count() == 1 || annotations::excuse(thread, flags.write, bytes) {
         return;
     }
-    let (locks, epoch) = (clocks.lockset(thread), clocks.full_epoch(thread));
+    let locks = stream_locks::held(&mut clocks, thread, stream_locks::covers(site));
+    let epoch = clocks.full_epoch(thread);
     let (mut number, mut races) = (None, Vec::new());
     let mut origin = || {
         let pc = if site.nop == 0 { site::nop_of(site.id) } else { site.nop };
@@ -138,6 +139,7 @@ pub fn access(
         let witness = || *number.get_or_insert_with(&mut origin);
         run.accesses.access(&clocks, granule, new, witness, race);
     }
+    races.retain(|(_, old, _)| !stream_locks::excludes(&clocks, [run.origins.list[old.witness as usize].locks, locks]));
     drop(clocks);
     for (granule, old, new) in races {
         run.report(granule, [old, new], frame);

@@ -9,7 +9,7 @@ use crate::base::frames::Frame;
 use crate::base::held::{Held, Shared};
 use crate::detect::clocks::locks;
 use crate::detect::shadow::{self, HAS_SETS, cell, side};
-use crate::detect::{annotations, channels, clocks, range, single_run};
+use crate::detect::{annotations, channels, clocks, range, single_run, stream_locks};
 use crate::direct::freed_accesses;
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
@@ -44,6 +44,7 @@ struct Statement {
     nop: u64,
     kind: SiteKind,
     flags: AccessFlags,
+    is_in_stream: bool,
 }
 
 /// Number of the running thread's moment; 0 but in run 2. Changes with each event that changes an epoch, a
@@ -216,6 +217,7 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
         nop: site.nop,
         kind: site.kind,
         flags,
+        is_in_stream: stream_locks::covers(site),
     };
     note(run, statement, thread, context, granule, mask, bytes, frame);
     let end = End {
@@ -225,7 +227,13 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
         mask,
         is_atomic: false,
     };
-    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, None, || stack_of(statement, frame));
+    channels::access(
+        end,
+        crate::detect::reads_from::reads(site.kind),
+        flags.write,
+        None,
+        || stack_of(statement, frame),
+    );
 }
 
 /// The running thread's atomic operation.
@@ -245,6 +253,7 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
         nop: site.nop,
         kind,
         flags,
+        is_in_stream: false,
     };
     let bytes = ByteRange {
         start: event.address,
@@ -267,7 +276,9 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
                 mask,
                 is_atomic: true,
             };
-            channels::access(end, event.reads(), flags.write, Some(event.order), || stack_of(statement, frame));
+            channels::access(end, event.reads(), flags.write, Some(event.order), || {
+                stack_of(statement, frame)
+            });
         }
     }
 }
@@ -324,6 +335,8 @@ fn note(
     if crate::detect::reads_from::reads(statement.kind) {
         detector.read(&mut clocks, thread, granule);
     }
+    let held = stream_locks::held(&mut clocks, thread, statement.is_in_stream);
+    let own_locks = clocks.replace_lockset(thread, held);
     let news = detector.record(
         &mut clocks,
         thread,
@@ -334,6 +347,7 @@ fn note(
         context,
         moment,
     );
+    clocks.replace_lockset(thread, own_locks);
     drop(clocks);
     if news.is_empty() {
         return;

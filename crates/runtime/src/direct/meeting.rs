@@ -6,7 +6,7 @@
 //! A meeting whose only write is a compare-exchange that then fails is none: it is dropped.
 
 use crate::base::held::{Held, Shared};
-use crate::detect::{annotations, clocks};
+use crate::detect::{annotations, clocks, stream_locks};
 use crate::direct::thread_states::{self, Place};
 use crate::memory;
 use crate::memory::stack;
@@ -54,8 +54,8 @@ pub fn start(stop_at: Option<StopAt>) {
     STOP_AT.set(stop_at);
 }
 
-/// Two threads, both at target sites, met. Called by the scheduler before either goes on.
-pub fn met(met: &Met, step: u64) {
+/// Two threads, both at target sites, met. Called by the scheduler before either goes on. Returns whether it can be a race.
+pub fn met(met: &Met, step: u64) -> bool {
     let Met {
         arriving,
         postponed,
@@ -63,11 +63,15 @@ pub fn met(met: &Met, step: u64) {
         number,
     } = *met;
     let (Some(a), Some(p)) = (thread_states::place(arriving), thread_states::place(postponed)) else {
-        return;
+        return false;
     };
     let excused = |a: &Access| annotations::excuse(a.thread, a.kind.writes(), a.bytes);
-    if excused(&a.access) || excused(&p.access) {
-        return;
+    let share_stream = clocks::clocks().is_some_and(|mut clocks| {
+        let held = [a, p].map(|place| stream_locks::held(&mut clocks, place.access.thread, place.is_in_stream));
+        stream_locks::excludes(&clocks, held)
+    });
+    if excused(&a.access) || excused(&p.access) || share_stream {
+        return false;
     }
     // The meeting is dropped if its only write is a compare-exchange that fails.
     let is_certain = [a.access, p.access]
@@ -100,6 +104,7 @@ pub fn met(met: &Met, step: u64) {
     if is_certain {
         observations::count();
     }
+    true
 }
 
 /// A pair that happens-before does not order: the running thread is about to make the second access.

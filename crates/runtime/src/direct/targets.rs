@@ -80,7 +80,9 @@ pub fn hits() -> u64 {
 
 /// Two threads at target sites met: called by the scheduler before either goes on.
 pub fn met(met: &deadheat_schedule::Met, step: u64) {
-    meeting::met(met, step);
+    if !meeting::met(met, step) {
+        return;
+    }
     TARGETS
         .spent
         .set(matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.once));
@@ -109,8 +111,14 @@ fn visit_measured(site: &Site, pointer: u64, operand: u64, frame: Frame) {
     }
     let mut ranges = alloc::vec::Vec::new();
     // SAFETY: the operands of the site's call.
-    unsafe { site::measure::ranges(site.size, pointer, operand, &mut |address, len| ranges.push((address, len))) };
-    ranges.into_iter().for_each(|(address, len)| visit(site, address, len, frame));
+    unsafe {
+        site::measure::ranges(site.size, pointer, operand, &mut |address, len| {
+            ranges.push((address, len))
+        })
+    };
+    ranges
+        .into_iter()
+        .for_each(|(address, len)| visit(site, address, len, frame));
 }
 
 fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
@@ -216,6 +224,7 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
         access: site.access(thread, address, len),
         frame,
         bounds: crate::memory::stack::bounds(frame.stack),
+        is_in_stream: crate::detect::stream_locks::covers(site),
     });
     if site.kind.is_atomic()
         && let Some(spin) = thread_states::operation(thread, site.kind, address, value(address, len))

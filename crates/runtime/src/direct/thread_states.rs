@@ -16,6 +16,8 @@ pub struct Place {
     pub frame: Frame,
     /// What may be read of its stack.
     pub bounds: (u64, u64),
+    /// Whether a stdio call makes the access under the lock of its stream.
+    pub is_in_stream: bool,
 }
 
 #[derive(Clone, Copy, Default)]

@@ -5,7 +5,7 @@
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
-use crate::detect::{clocks, shadow};
+use crate::detect::{clocks, shadow, stream_locks};
 use crate::direct::meeting::{self, witness};
 use crate::direct::thread_states::{Place, place};
 use crate::memory;
@@ -24,6 +24,8 @@ struct Moment {
     access: Access,
     stack: u32,
     lockset: Lockset,
+    /// The lockset, with the lock of the stream if a stdio call makes the access.
+    protection: Lockset,
     before: [u8; 16],
     known: u8,
 }
@@ -121,9 +123,13 @@ pub fn executed(place: &Place, kind: SiteKind) {
         flags,
     };
     let lockset = clocks.lockset(access.thread);
-    let races = detector.access(&mut clocks, target, || moment(place, access, lockset));
+    let protection = stream_locks::held(&mut clocks, access.thread, place.is_in_stream);
+    let races = detector.access(&mut clocks, target, || moment(place, access, lockset, protection));
     drop(clocks);
     for (_, past) in races {
+        if clocks::clocks().is_some_and(|clocks| stream_locks::excludes(&clocks, [past.protection, protection])) {
+            continue;
+        }
         // What a child overwrites is its own copy: threads that the fork left behind never see it.
         let behind = past.access.thread != forked.0 && past.access.thread.0 < forked.1;
         let apart = behind && (!past.access.kind.writes() || matches!(kind, SiteKind::Write | SiteKind::Free));
@@ -149,7 +155,7 @@ pub fn executed(place: &Place, kind: SiteKind) {
     }
 }
 
-fn moment(place: &Place, access: Access, lockset: Lockset) -> Moment {
+fn moment(place: &Place, access: Access, lockset: Lockset, protection: Lockset) -> Moment {
     let bytes = access.bytes;
     let (mut before, mut known) = ([0; 16], 0);
     if !shadow::covered(bytes.start, bytes.len).is_empty() {
@@ -161,6 +167,7 @@ fn moment(place: &Place, access: Access, lockset: Lockset) -> Moment {
         access,
         stack: stacks::number(place.frame, true, place.bounds),
         lockset,
+        protection,
         before,
         known,
     }

@@ -221,7 +221,16 @@ impl State {
         if !settings::in_start_up() && unordered::wants(site.id) {
             if has_room() {
                 self.recorded.update(|old| old + 1);
-                unordered::executed(&Place { access, frame, bounds }, site.kind);
+                let is_in_stream = crate::detect::stream_locks::covers(site);
+                unordered::executed(
+                    &Place {
+                        access,
+                        frame,
+                        bounds,
+                        is_in_stream,
+                    },
+                    site.kind,
+                );
                 range = address..address + 1;
             } else {
                 self.not_recorded.update(|old| old + 1);

@@ -1,0 +1,70 @@
+//! A stdio function accesses its caller's buffers while it holds the lock of its stream.
+//!
+//! The sites of those accesses lie outside the call, so the pass tells the runtime which stream they belong to.
+
+use crate::ir::{self, Ir, Value, is_plain_pointer, llvm, operand};
+use crate::runtime_calls::WordFunction;
+use crate::shim;
+use crate::statement::Statement;
+use deadheat_wire::object::{FLAG_STREAM, STANDARD_INPUT, STANDARD_OUTPUT};
+use llvm_sys::core::LLVMBuildFreeze;
+
+enum Stream {
+    Argument(u32),
+    /// The number that stands for a standard stream.
+    Standard(u64),
+}
+
+/// The stream that a function locks. `is_checked` means that it is the variant of `_FORTIFY_SOURCE`.
+fn locked_by(name: &str, is_checked: bool) -> Option<Stream> {
+    let name = name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_");
+    Some(match name {
+        "gets" | "scanf" => Stream::Standard(STANDARD_INPUT),
+        "puts" | "printf" | "vprintf" => Stream::Standard(STANDARD_OUTPUT),
+        "fscanf" | "fprintf" | "vfprintf" => Stream::Argument(0),
+        "fputs" => Stream::Argument(1),
+        "getline" => Stream::Argument(2),
+        "fgets" => Stream::Argument(2 + u32::from(is_checked)),
+        "getdelim" | "__getdelim" | "fwrite" => Stream::Argument(3),
+        "fread" => Stream::Argument(3 + u32::from(is_checked)),
+        _ => return None,
+    })
+}
+
+/// Flags the accesses of a call that locks a stream, and names the stream ahead of their sites.
+pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, accesses: &mut [Statement]) {
+    let Some(stream) = locked_by(name, is_checked) else {
+        return;
+    };
+    if let Stream::Argument(number) = stream
+        && (number >= ir::argument_count(call) || !is_plain_pointer(operand(call, number)))
+    {
+        return;
+    }
+    let name_stream = |before: Value| {
+        let function = WordFunction::declare(ir, "dh_uses_stream");
+        ir.position(before, call);
+        let word = match stream {
+            Stream::Argument(number) => ir.address(operand(call, number)),
+            Stream::Standard(number) => ir.int(number),
+        };
+        function.call(ir, word)
+    };
+    let shared = accesses
+        .iter_mut()
+        .filter(|access| llvm!(shim::dh_is_constant_data(access.pointer)) == 0);
+    let (mut ahead, mut behind) = (None, None);
+    for access in shared {
+        access.flags |= FLAG_STREAM;
+        if access.before == call {
+            ahead.get_or_insert_with(|| name_stream(call));
+            continue;
+        }
+        // The callbacks of a stream may use other streams, so it is named again after the call.
+        // An instruction of their own keeps these sites ahead of the naming of the next call's stream.
+        access.before = *behind.get_or_insert_with(|| {
+            let named = name_stream(access.before);
+            ir.ours(llvm!(LLVMBuildFreeze(ir.builder, named, c"".as_ptr())))
+        });
+    }
+}
