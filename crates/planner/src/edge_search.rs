@@ -291,7 +291,8 @@ impl EdgeSearch {
 
 impl Search for EdgeSearch {
     fn weight(&self, _: &View) -> u64 {
-        if self.untested() > 0 { URGENT_WEIGHT } else { 4 }
+        // Once every edge is tested, the other searches find more in the same runs.
+        if self.untested() > 0 { URGENT_WEIGHT } else { 1 }
     }
 
     fn inform(&self, runs: u32, others: &mut Others) {

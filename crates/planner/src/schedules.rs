@@ -92,16 +92,18 @@ impl Schedule {
     /// The schedules of the quick effort after this first run. New and woken threads go first in both, and the second has ranked pauses.
     pub fn in_parallel(settings: &Settings, first: &RunSummary) -> [Schedule; 2] {
         let mut schedules = Schedules::new(settings, first, false);
-        let sources = first.processes.iter().flat_map(|(_, observed)| &observed.edges);
-        let sources = BTreeSet::from_iter(sources.map(|edge| edge.source.location));
         let mut without_pauses = schedules.sliced(Base::Newest, Test::default());
         without_pauses.reversals.frames = 0;
-        // To examine a test's timing assumptions would cost many times the whole effort.
-        let with_pauses = Schedule {
-            skips_no_time: true,
-            ..schedules.sliced(Base::Newest, Test::ranked(Vec::from_iter(sources)))
-        };
-        [without_pauses, with_pauses]
+        [without_pauses, schedules.ranked_without_stalls(Base::Newest, first)]
+    }
+
+    /// This many further schedules with ranked pauses, which need no results of each other.
+    pub fn with_ranked_pauses(settings: &Settings, first: &RunSummary, count: u32) -> Vec<Schedule> {
+        let mut schedules = Schedules::new(settings, first, false);
+        // The search and the quick effort have had the schedules of the usual seed.
+        schedules.rng = Rng::new(!settings.seed);
+        let bases = [Base::Fifo, Base::Newest].into_iter().cycle().take(count as usize);
+        bases.map(|base| schedules.ranked_without_stalls(base, first)).collect()
     }
 
     /// The schedule in which threads take turns at every operation, so that their work overlaps.
@@ -317,6 +319,16 @@ impl Schedules {
             if is_newest { Base::Newest } else { Base::Fifo },
             test.unwrap_or_default(),
         )
+    }
+
+    /// Ranked pauses at the edges of the first run. No timeout expires during a pause, since it takes many runs to examine a timing assumption.
+    fn ranked_without_stalls(&mut self, base: Base, first: &RunSummary) -> Schedule {
+        let edges = first.processes.iter().flat_map(|(_, observed)| &observed.edges);
+        let sources = BTreeSet::from_iter(edges.map(|edge| edge.source.location));
+        Schedule {
+            skips_no_time: true,
+            ..self.sliced(base, Test::ranked(Vec::from_iter(sources)))
+        }
     }
 
     /// A schedule whose pauses last long enough for a loop to reach the code that it runs only now and then.

@@ -45,7 +45,13 @@ pub struct Search {
     /// Searches that `--runs` ended.
     #[serde(skip_serializing_if = "is_zero")]
     pub ended_by_runs: u32,
+    /// Tests of a suite that have passed at the end of their share with fewer than eight schedules.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub tests_with_few_schedules: u32,
 }
+
+/// The schedules that every threaded test should get under a price.
+pub const LEAST_SCHEDULES: u32 = 8;
 
 fn is_zero(count: &u32) -> bool {
     *count == 0

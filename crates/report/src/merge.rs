@@ -36,6 +36,7 @@ impl Stats {
             confirming_seconds,
             exploring_seconds,
             proving_seconds,
+            expected_seconds,
             plain_runs,
             plain_failures,
             first_failure,
@@ -70,6 +71,11 @@ impl Stats {
         self.confirming_seconds += confirming_seconds;
         self.exploring_seconds += exploring_seconds;
         self.proving_seconds += proving_seconds;
+        self.expected_seconds = self
+            .expected_seconds
+            .into_iter()
+            .chain(expected_seconds)
+            .reduce(|sum, more| sum + more);
         self.plain_runs += plain_runs;
         self.plain_failures += plain_failures;
         self.harmless.extend(harmless);
@@ -125,9 +131,11 @@ impl Search {
             tests_reused,
             ended_by_budget,
             ended_by_runs,
+            tests_with_few_schedules,
         } = later;
         self.ended_by_budget += ended_by_budget;
         self.ended_by_runs += ended_by_runs;
+        self.tests_with_few_schedules += tests_with_few_schedules;
         self.edges_shared += edges_shared;
         self.edges_in_runtime += edges_in_runtime;
         self.operations_skipped += operations_skipped;

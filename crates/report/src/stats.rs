@@ -86,6 +86,9 @@ pub struct Stats {
     /// Seconds spent on proving, explaining and minimising findings, which a suite's price leaves out. Tries that prove nothing do not count.
     #[serde(default)]
     pub proving_seconds: f64,
+    /// The CPU seconds without proofs that a suite was expected to take, after its first runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_seconds: Option<f64>,
     /// Runs without deadheat, where more than one was asked for.
     #[serde(default)]
     pub plain_runs: u32,

@@ -328,6 +328,11 @@ impl Stats {
         }
         let is_checked = |test: &TestResult| !test.earlier_build && (test.is_complete() || test.is_checked());
         self.checked = !self.complete.get() && tests.iter().all(is_checked);
+        let searched = tests
+            .iter()
+            .filter(|test| test.status == TestStatus::Checked && test.reused != Some(Reused::Result));
+        let few = searched.filter(|test| test.schedules < crate::completeness::LEAST_SCHEDULES);
+        self.search.tests_with_few_schedules = few.count() as u32;
     }
 }
 

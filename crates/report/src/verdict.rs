@@ -1,6 +1,6 @@
 //! The last line of a hunt's report: exhaustive, complete, checked or incomplete, the coverage reached, what is left and how to go on.
 
-use crate::completeness::{Effort, Remaining};
+use crate::completeness::{Effort, LEAST_SCHEDULES, Remaining};
 use crate::stats::Stats;
 use crate::stop::Stop;
 use crate::words::count;
@@ -156,6 +156,10 @@ pub(crate) fn coverage(stats: &Stats, verbose: bool) -> String {
         quiet => format!("{schedules} (nothing new in the last {quiet})"),
     });
     parts.extend(stats.executions.and_then(|executions| executions.some()));
+    if search.tests_with_few_schedules > 0 {
+        let tests = count(search.tests_with_few_schedules.into(), "test");
+        parts.push(format!("{tests} with fewer than {LEAST_SCHEDULES} schedules"));
+    }
     if search.tests_reused > 0 {
         parts.push(format!(
             "the search of {} reused",

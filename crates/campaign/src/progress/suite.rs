@@ -65,6 +65,7 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 pub struct SuiteProgress {
     bar: ProgressBar,
     state: Arc<Mutex<State>>,
+    may_log: bool,
     /// The thread that writes the lines ends when this is dropped.
     _logging: Sender<()>,
 }
@@ -98,7 +99,12 @@ impl SuiteProgress {
                 }
             });
         }
-        SuiteProgress { bar, state, _logging }
+        SuiteProgress {
+            bar,
+            state,
+            may_log,
+            _logging,
+        }
     }
 
     /// Shows a test as running.
@@ -112,6 +118,17 @@ impl SuiteProgress {
             state.price += 2 * cost + if is_threaded { PER_TEST } else { 0 };
             state.spent += cost;
         });
+    }
+
+    /// Says how much CPU time the searches of these tests should take.
+    pub fn expect(&self, tests: usize, time: Duration) {
+        let (tests, seconds) = (count(tests as u64, "threaded test"), time.as_secs_f64().ceil());
+        let line =
+            format!("deadheat: searching {tests} should take about {seconds} s of CPU time, not counting proofs\n");
+        if self.may_log {
+            // A closed pipe must not end the suite.
+            self.suspend(|| drop(std::io::stderr().write_all(line.as_bytes())));
+        }
     }
 
     /// Shows that a test no longer runs. If its result is final, that has its findings and the cost of its search.

@@ -43,6 +43,7 @@ mod failures;
 mod first_run;
 mod hunter;
 mod intake;
+mod least_schedules;
 mod ledger;
 mod long_timeouts;
 mod notes;

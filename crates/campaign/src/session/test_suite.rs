@@ -5,6 +5,7 @@
 
 mod beginning;
 mod examination;
+mod expectation;
 mod first_run;
 mod fixtures;
 mod observed;
@@ -115,7 +116,7 @@ impl Session<'_> {
         let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
         let labels_before = store.last_label().unwrap_or(i64::MAX - 1);
         let recorder = Recorder::begin(&suite, store, &unstarted);
-        let (examinations, unstored, price) =
+        let (examinations, unstored, (price, expected)) =
             Runner::new(&self, &suite, workers, examinations, observer, &recorder).run_all(&selected);
         let all = examinations.into_iter().zip(&suite.settings);
         let examinations: Vec<Examination> = all
@@ -137,6 +138,7 @@ impl Session<'_> {
             .collect();
         self.totals.stats.conclude_tests(&tests);
         (self.totals.stats.price, self.totals.stats.concurrency) = (price, concurrency);
+        self.totals.stats.expected_seconds = expected.map(|time| time.as_secs_f64());
         self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
         let cause = trouble.clone().filter(|trouble| !trouble.is_result());

@@ -10,6 +10,7 @@ use crate::run::{Run, RunError, plans};
 use crate::stage::Executor;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
+use std::mem::replace;
 use std::time::Duration;
 
 /// The run that checks a stuck one may have this many times its scheduling points.
@@ -45,9 +46,17 @@ impl FirstRuns {
         let is_stuck = |run: &&Run| matches!(Outcome::of(run), Outcome::Hang | Outcome::Deadlock);
         let stuck_after = runs.iter().find(is_stuck).and_then(|run| run.records.worst_end());
         let stuck_after = stuck_after.map(|ended| ended.steps);
+        let mut stuck = None;
         if let Some(steps) = stuck_after {
             let steps = steps.saturating_mul(LONGER).max(MOST_STEPS);
-            (plan, runs) = under(Ending::Bounded { steps })?;
+            let longer = plans::baseline().with_ending(Ending::Bounded { steps });
+            // A run that reaches the bound is long, and one is enough to show that a test is stuck.
+            let is_enough = |run: &Run| must_end && run.records.reached_bound() || Outcome::of(run).inconclusive();
+            let mut made = fifo(executor, &longer, 1)?;
+            if !made.iter().all(is_enough) {
+                made.extend(fifo(executor, &longer, count - 1)?);
+            }
+            stuck = Some((replace(&mut plan, longer), replace(&mut runs, made)));
         }
         if let Some(limited) = without_stall(executor, &plan, &runs)? {
             runs = fifo(executor, &limited, count)?;
@@ -77,9 +86,9 @@ impl FirstRuns {
             if stuck_after.is_some() {
                 (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
             }
-        } else if must_end && stuck_after.is_some() && runs.iter().any(threads) {
+        } else if let Some(stuck) = stuck.filter(|_| must_end && runs.iter().any(threads)) {
             // A program that serves would be searched up to a bound. A test that is stuck is a finding.
-            (plan, runs) = under(Ending::after(0))?;
+            (plan, runs) = stuck;
         } else if runs.iter().any(threads) && !executor.has_client() && runs.iter().any(reaches_bound) {
             let steps = affordable_steps(executor)?;
             (plan, runs) = under(Ending::Bounded { steps })?;

@@ -2,6 +2,7 @@
 
 mod exhaustive;
 mod hot_loops;
+mod least_schedules;
 mod long_runs;
 mod polling;
 mod price;

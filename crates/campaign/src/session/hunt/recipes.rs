@@ -6,7 +6,10 @@ use super::conclusion::{self, Coverage, until_stopped};
 use super::hunter::{Depth, Hunter};
 use super::other_callers::other_callers;
 use super::prove::prove;
-use super::{baseline_runs, first_run, intake, notices, predictions, races, report, same_end, search, stalls, verdict};
+use super::{
+    baseline_runs, first_run, intake, least_schedules, notices, predictions, races, report, same_end, search, stalls,
+    verdict,
+};
 use crate::options::{Hunt, HuntError};
 use crate::predict::detection::{Detection, Examined, Passes};
 use deadheat_confirm::Case;
@@ -37,7 +40,7 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
         prove(hunter)?;
         races::try_library_pairs(hunter)?;
         search::search(hunter)?;
-        search::ensure_parallel_runs(hunter)?;
+        least_schedules::ensure(hunter)?;
         hunter.as_proof(same_end::examine)
     })?;
     let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
@@ -56,7 +59,7 @@ pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused
         search::detect_whole(hunter)?;
         prove(hunter)?;
         if !is_reused {
-            search::detect_in_parallel(hunter)?;
+            least_schedules::detect_in_parallel(hunter)?;
         }
         search::try_candidates(hunter)
     })?;

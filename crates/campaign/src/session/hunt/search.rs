@@ -5,10 +5,9 @@ use super::prove::prove;
 use super::side_effects::shares_files;
 use super::{baseline_runs, batch, directed, explain, first_run, intake, searchable, stalls};
 use crate::budget::reserve;
-use crate::predict::detection::{Detection, Examined, Passes};
+use crate::predict::detection::{Examined, Passes};
 use deadheat_confirm::Account;
 use deadheat_confirm::baseline::FIFO_RUNS;
-use deadheat_confirm::limits::RUNAWAY_FACTOR;
 use deadheat_planner::ablation::Rule;
 use deadheat_planner::{Allowance, Batch, Choice, Cost, Item, Planner, Reach, RunEnd, RunSummary, Schedule, Scope};
 use std::time::Instant;
@@ -97,68 +96,6 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
         samples: false,
     };
     run_alone(hunter, item)
-}
-
-/// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// Two more detection runs let woken threads go first. They rarely find a lock busy, so a program that tries locks gets another.
-pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
-    let first = &hunter.first.summary;
-    let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
-    if first.end != RunEnd::Passed || !has_edges || shares_files(hunter) {
-        return Ok(());
-    }
-    let overlap = if first.is_long() {
-        Scope::Beginning
-    } else {
-        Scope::Whole
-    };
-    let lock_step = first.tries_locks.then(|| (Schedule::lock_step(), overlap));
-    let whole = Schedule::in_parallel(&hunter.settings, first).map(|schedule| (schedule, Scope::Whole));
-    for (schedule, scope) in whole.into_iter().chain(lock_step) {
-        add_unordered_pairs(hunter, &schedule, scope)?;
-        hunter.searches.scope = scope;
-        prove(hunter)?;
-    }
-    hunter.searches.scope = Scope::Whole;
-    Ok(())
-}
-
-/// Makes a detection run, and takes in only the pairs that it leaves unordered.
-fn add_unordered_pairs(hunter: &mut Hunter<'_>, schedule: &Schedule, scope: Scope) -> Flow {
-    hunter.go_on(true, "detecting")?;
-    let (runner, begun) = (&hunter.runner, Instant::now());
-    let mut plan = schedule.apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
-    if scope == Scope::Whole {
-        // Threads that spin beside each other can make this run many times as long as the first.
-        plan.extension.second.max_steps = 2 * hunter.first.summary.counts.steps + Scope::LONG_STEPS;
-    }
-    // The conflicts that earlier runs have flagged are candidates already.
-    let mut examined = Examined::default();
-    examined.add(&Vec::from_iter(hunter.searches.flagged.iter().copied()));
-    // The limit follows from the first run, and a run that lists pairs can be much slower.
-    let usual = runner.stage.limit();
-    runner
-        .stage
-        .set_limit(hunter.options.limit.unwrap_or(usual * RUNAWAY_FACTOR));
-    let limit = runner.leave_reserve();
-    let made = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &examined);
-    drop(limit);
-    runner.stage.set_limit(usual);
-    let mut detection = made?;
-    (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
-    intake::detection(hunter, detection)?;
-    hunter.times.detecting += begun.elapsed();
-    Ok(())
-}
-
-/// Makes those runs for a test whose search has not had the like, so that no price lets it pass what the quick effort fails.
-pub(super) fn ensure_parallel_runs(hunter: &mut Hunter<'_>) -> Flow {
-    let planner = &hunter.searches.planner;
-    let has_had_like = planner.has_begun() && planner.has_edge_search() && !hunter.first.summary.is_long();
-    match has_had_like {
-        true => Ok(()),
-        false => detect_in_parallel(hunter),
-    }
 }
 
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.

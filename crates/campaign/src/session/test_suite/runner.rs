@@ -4,7 +4,7 @@ use super::examination::{Examination, ONE_SCHEDULE};
 use super::first_run::{self, Common, FirstRun};
 use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
-use super::{Observer, Settings, TestSuite, fixtures, lock};
+use super::{Observer, Settings, TestSuite, expectation, fixtures, lock};
 use crate::budget::LARGEST_PART;
 use crate::budget::{Budget, reserve};
 use crate::findings::concurrency;
@@ -31,6 +31,7 @@ use deadheat_wire::record::Module;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -106,8 +107,9 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Examines these tests. Returns what is known about all tests, the findings that the store could not take, and the price.
-    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored, Option<Price>) {
+    /// Examines these tests. Returns what is known about all tests, the findings that the store could not take, and the price with the
+    /// time that was expected for it.
+    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored, (Option<Price>, Option<Duration>)) {
         let is_related = |test: &usize| {
             let relations = &self.suite.tests[*test].relations;
             relations.has_effect() || !relations.requires.is_empty() || !relations.depends.is_empty()
@@ -127,7 +129,7 @@ impl<'a> Runner<'a> {
             self.known
                 .extend(lock(&self.examinations[*test]).fingerprints(self.session.options.fails_on))
         });
-        self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
+        let expected = self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
         let price = self.progress.price();
         self.progress.finish();
         let examinations = self
@@ -137,7 +139,7 @@ impl<'a> Runner<'a> {
         (
             examinations.collect(),
             self.unstored.into_inner().unwrap_or_else(PoisonError::into_inner),
-            price,
+            (price, expected),
         )
     }
 
@@ -150,8 +152,8 @@ impl<'a> Runner<'a> {
             .collect()
     }
 
-    /// Searches these tests, which share a pool of this size.
-    fn search_in_waves(&mut self, tests: &[usize], pool: Cost) {
+    /// Searches these tests, which share a pool of this size. Returns the CPU time that was expected for the whole suite, if some have a share.
+    fn search_in_waves(&mut self, tests: &[usize], pool: Cost) -> Option<Duration> {
         let describe = |test: &usize| {
             let examination = lock(&self.examinations[*test]);
             let first = examination.first.as_ref();
@@ -163,6 +165,16 @@ impl<'a> Runner<'a> {
         };
         let (firsts, has_share): (Vec<price::FirstRun>, Vec<bool>) = tests.iter().map(describe).unzip();
         let priced = |at: &usize| has_share[*at];
+        let first_time = |at: usize| {
+            lock(&self.examinations[tests[at]])
+                .first
+                .as_ref()
+                .map(|first| first.elapsed)
+        };
+        let timed = (0..tests.len())
+            .filter(priced)
+            .filter_map(|at| Some((firsts[at], first_time(at)?)));
+        let expected = self.announce_time(&Vec::from_iter(timed), pool);
         let mut pool = Pool::new(pool, (0..tests.len()).filter(priced).map(|at| &firsts[at]));
         for wave in price::waves(&firsts) {
             let grant = |at: usize| (tests[at], pool.grant(&firsts[at]));
@@ -178,6 +190,18 @@ impl<'a> Runner<'a> {
                     .extend(examination.fingerprints(self.session.options.fails_on));
             }
         }
+        expected
+    }
+
+    /// Tells the user how long the suite should take, from the first runs of the tests that wait for a share.
+    fn announce_time(&self, tests: &[(price::FirstRun, Duration)], pool: Cost) -> Option<Duration> {
+        if tests.is_empty() || self.is_over() {
+            return None;
+        }
+        let so_far = Duration::from_secs_f64(self.examinations.iter().map(|test| lock(test).result.seconds).sum());
+        let searches = expectation::of_searches(tests, pool);
+        self.progress.expect(tests.len(), searches);
+        Some(so_far + searches)
     }
 
     fn run(&self, pass: Pass, wanted: &[usize]) {

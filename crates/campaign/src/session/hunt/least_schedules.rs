@@ -1,0 +1,118 @@
+//! The schedules that a threaded test gets whatever its share: those of the quick effort, and eight in all.
+
+use super::hunter::{Flow, Hunter};
+use super::intake;
+use super::prove::prove;
+use super::side_effects::shares_files;
+use crate::predict::detection::{Detection, Examined, Passes};
+use deadheat_confirm::limits::RUNAWAY_FACTOR;
+use deadheat_planner::price::PER_TEST;
+use deadheat_planner::{Cost, Counts, RunEnd, Schedule, Scope};
+use deadheat_report::completeness::LEAST_SCHEDULES;
+use std::time::Instant;
+
+/// The default schedule may have run this many times again: for the beginning of a long run, and for a list of hand-offs.
+const REPEATS: u32 = 2;
+/// The scheduling points that a shortened run has at least, so that its threads meet.
+const LEAST_STEPS: u64 = 256;
+
+/// Whether other schedules than the default one can be run, and can differ from it.
+fn has_other_schedules(hunter: &Hunter<'_>) -> bool {
+    let first = &hunter.first.summary;
+    let has_edges = first.processes.iter().any(|(_, observed)| !observed.edges.is_empty());
+    first.end == RunEnd::Passed && has_edges && !shares_files(hunter)
+}
+
+/// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
+/// Two more detection runs let woken threads go first. They rarely find a lock busy, so a program that tries locks gets another.
+pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
+    if !has_other_schedules(hunter) {
+        return Ok(());
+    }
+    let first = &hunter.first.summary;
+    let overlap = first.is_long().then_some(Scope::BEGINNING_STEPS);
+    let lock_step = first.tries_locks.then(|| (Schedule::lock_step(), overlap));
+    let whole = Schedule::in_parallel(&hunter.settings, first).map(|schedule| (schedule, None));
+    (whole.into_iter().chain(lock_step)).try_for_each(|(schedule, steps)| examine(hunter, &schedule, steps))
+}
+
+/// Makes the runs that the search has left out. No price then lets a test pass that the quick effort fails.
+pub(super) fn ensure(hunter: &mut Hunter<'_>) -> Flow {
+    let planner = &hunter.searches.planner;
+    if !planner.has_begun() || !planner.has_edge_search() || hunter.first.summary.is_long() {
+        detect_in_parallel(hunter)?;
+    }
+    let missing = (LEAST_SCHEDULES + REPEATS).saturating_sub(hunter.phase.schedules);
+    if missing == 0 || !hunter.purse.is_closed() || !has_other_schedules(hunter) {
+        return Ok(());
+    }
+    let steps = affordable_steps(&hunter.first.summary.counts, missing);
+    for schedule in Schedule::with_ranked_pauses(&hunter.settings, &hunter.first.summary, missing) {
+        if !hunter.ledger.fails_test() {
+            examine(hunter, &schedule, steps)?;
+        }
+    }
+    Ok(())
+}
+
+/// The scheduling points of each of these runs, so that together they cost about as much as the test's own share.
+/// None if whole runs cost at most twice that, since many tests check their results only at the end.
+fn affordable_steps(first: &Counts, runs: u32) -> Option<u64> {
+    let (affordable, wanted) = (
+        first.detection_cost() + PER_TEST,
+        first.detection_cost() * Cost::from(runs),
+    );
+    let steps = u128::from(first.threaded_steps()) * u128::from(affordable) / u128::from(wanted.max(1));
+    (wanted > 2 * affordable).then(|| steps.clamp(LEAST_STEPS.into(), Scope::BEGINNING_STEPS.into()) as u64)
+}
+
+/// Makes a detection run, and proves its failures and the pairs that it leaves unordered. With `steps`, the run is a beginning of that length.
+fn examine(hunter: &mut Hunter<'_>, schedule: &Schedule, steps: Option<u64>) -> Flow {
+    hunter.go_on(true, "detecting")?;
+    let (runner, begun) = (&hunter.runner, Instant::now());
+    let scope = steps.map_or(Scope::Whole, |_| Scope::Beginning);
+    let mut plan = schedule.apply(&scope.apply(hunter.phase.plan(&runner.rules.plan)));
+    // Threads that spin beside each other can make a whole run many times as long as the first.
+    plan.extension.second.max_steps = steps.unwrap_or(2 * hunter.first.summary.counts.steps + Scope::LONG_STEPS);
+    // The conflicts that earlier runs have flagged are candidates already.
+    let mut examined = Examined::default();
+    examined.add(&Vec::from_iter(hunter.searches.flagged.iter().copied()));
+    // The limit follows from the first run, and a run that lists pairs can be much slower.
+    let usual = runner.stage.limit();
+    runner
+        .stage
+        .set_limit(hunter.options.limit.unwrap_or(usual * RUNAWAY_FACTOR));
+    let limit = runner.leave_reserve();
+    let made = Detection::run(runner.executor(), plan, Passes::ReadsFrom, &examined);
+    drop(limit);
+    runner.stage.set_limit(usual);
+    let mut detection = made?;
+    (detection.listings.iter_mut()).for_each(|listing| listing.run.records.pairs.retain(|pair| pair.precise));
+    intake::detection(hunter, detection)?;
+    hunter.times.detecting += begun.elapsed();
+    hunter.searches.scope = scope;
+    prove(hunter)?;
+    hunter.searches.scope = Scope::Whole;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cheap_runs_are_whole_and_costly_ones_share_the_cost_of_one() {
+        let steps = |steps, back_edges| {
+            let counts = Counts {
+                steps,
+                back_edges,
+                ..Counts::default()
+            };
+            affordable_steps(&counts, 6)
+        };
+        assert_eq!(steps(6_000, 1_000_000), None);
+        assert_eq!(steps(6_000, 10_000_000_000), Some(1_000));
+        assert_eq!(steps(60, 10_000_000_000), Some(LEAST_STEPS));
+        assert_eq!(steps(60_000_000, 0), Some(Scope::BEGINNING_STEPS));
+    }
+}
