@@ -12,6 +12,7 @@
 //! - [`conclusion`]: decides the claims that are still open at the end;
 //! - [`notices`], [`other_callers`], [`suppressed_races`], [`baseline_failure`]: parts of the conclusion and the report;
 //! - [`search`]: gives the planner its turns;
+//! - [`least_schedules`]: the schedules that a test gets whatever its share;
 //! - [`stalls`]: tells timing assumptions from bugs;
 //! - [`first_run`]: the first detection run;
 //! - [`batch`], [`directed`], [`plans`]: make the runs that the planner has chosen;

@@ -1,38 +1,14 @@
 //! The lock of a stream, as far as it protects the buffers that stdio functions access for their callers.
 //!
-//! The pass names the stream ahead of each such site. The lock counts as held for that access alone, and gives no edge of happens-before:
-//! an edge would hide the races of all threads that print.
+//! The pass names the stream ahead of each such site, by a call of `dh_uses_stream`.
+//! The lock counts as held for that access alone. It gives no edge of happens-before, since that would hide the races of all threads that print.
 
-use crate::detect::{clocks, statements};
+use crate::detect::clocks;
 use crate::site::Site;
 use crate::thread::table;
 use deadheat_detect::{HappensBefore, Lockset};
 use deadheat_model::{LockMode, ObjectKind, ThreadId};
-use deadheat_wire::object::{FLAG_STREAM, STANDARD_INPUT, STANDARD_OUTPUT};
-
-unsafe extern "C" {
-    static stdin: u64;
-    static stdout: u64;
-}
-
-/// The next sites of the calling thread that have [`FLAG_STREAM`] belong to a call on this stream.
-#[unsafe(no_mangle)]
-extern "C" fn dh_uses_stream(stream: u64) -> u64 {
-    let Some(t) = table::me_unsettled() else { return stream };
-    // SAFETY: these are variables of the C library, and no other thread is running.
-    let file = unsafe {
-        match stream {
-            STANDARD_INPUT => stdin,
-            STANDARD_OUTPUT => stdout,
-            file => file,
-        }
-    };
-    // Run 2 must not skip an access that it has only seen under another stream's lock.
-    if t.stream.replace(file) != file && statements::MOMENT.get() != 0 {
-        statements::refresh();
-    }
-    stream
-}
+use deadheat_wire::object::FLAG_STREAM;
 
 /// Whether the site's access is made under the lock of a stream.
 #[inline(always)]

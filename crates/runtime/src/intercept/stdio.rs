@@ -10,7 +10,7 @@ use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::base::sys::{c_result, sys};
 use crate::detect::kernel_edges::told;
-use crate::detect::observe;
+use crate::detect::{observe, statements};
 use crate::os::descriptors::file_type;
 use crate::sched::readiness::until_ready;
 use crate::sched::running::me;
@@ -24,6 +24,7 @@ use core::cell::Cell;
 use core::ffi::{CStr, c_void};
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering::Relaxed};
 use deadheat_model::{LockMode, ObjectKind, Operation};
+use deadheat_wire::object::{STANDARD_INPUT, STANDARD_OUTPUT};
 use hashbrown::HashMap;
 use libc::{c_char, c_int, c_uint};
 
@@ -175,6 +176,25 @@ macro_rules! readers {
 unsafe extern "C" {
     static stdin: File;
     static stdout: File;
+}
+
+/// The next sites of the calling thread that a [stream's lock covers](crate::detect::stream_locks) belong to a call on this stream.
+#[unsafe(no_mangle)]
+extern "C" fn dh_uses_stream(stream: u64) -> u64 {
+    let Some(t) = crate::thread::table::me_unsettled() else { return stream };
+    // SAFETY: these are variables of the C library, and no other thread is running.
+    let file = unsafe {
+        match stream {
+            STANDARD_INPUT => stdin as u64,
+            STANDARD_OUTPUT => stdout as u64,
+            file => file,
+        }
+    };
+    // Run 2 must not skip an access that it has only seen under another stream's lock.
+    if t.stream.replace(file) != file && statements::MOMENT.get() != 0 {
+        statements::refresh();
+    }
+    stream
 }
 
 readers! {
