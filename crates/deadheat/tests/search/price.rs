@@ -49,7 +49,9 @@ int main(void) {{
     );
     let suite = suite_of(&Place::new("price-tries"), &source);
     assert_eq!(suite["stats"]["candidates"], 8, "{suite}");
-    assert!(suite["tests"][0]["status"] == "checked" && runs(&suite) < 12, "{suite}");
+    // The least schedules of a test are not paid from its share.
+    let other_runs = runs(&suite) - suite["stats"]["schedules"].as_u64().unwrap();
+    assert!(suite["tests"][0]["status"] == "checked" && other_runs < 8, "{suite}");
 }
 
 #[test]
