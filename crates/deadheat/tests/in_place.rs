@@ -178,21 +178,28 @@ int main"#;
 }
 
 #[test]
-fn further_iterations_in_place_are_a_difference_unless_more_is_printed() {
+fn further_iterations_repeat_no_work_and_are_a_difference_when_checking_unless_more_is_printed() {
     let place = Place::new("in-place-iterations");
-    let is_repeated = |name: &str, output: &str| {
+    let differs = |name: &str, output: &str| {
         let digits = format!(
             r#"for (volatile long id = msync((void *)0x130060000000, 1, 1) ? 99 : 100; id; id /= 10) {output}; pthread_t a, b;"#
         );
         let source = ORDER.replace("pthread_t a, b;", &digits).replace("CHECK", "first");
         place.build(name, &format!("int putchar(int);\n{}", source.replace("ROUNDS", "2")));
-        let (status, printed) = place.run(&["hunt", "--", &format!("./{name}")]);
-        assert_eq!(status, 0, "{printed}");
-        printed.contains("the work is repeated")
+        let arguments = ["hunt", "--", &format!("./{name}")];
+        let (status, printed) = place.run(&arguments);
+        assert!(status == 0 && !printed.contains("differed"), "{printed}");
+        let checked = place
+            .tool(&arguments)
+            .env("DEADHEAT_IN_PLACE", "check")
+            .output()
+            .unwrap();
+        String::from_utf8_lossy(&[checked.stdout, checked.stderr].concat())
+            .contains("differs from one in a fresh process")
     };
     if is_supported(&place) {
-        assert!(is_repeated("silent", ""));
-        assert!(!is_repeated("printing", "putchar('0' + id % 10)"));
+        assert!(differs("silent", ""));
+        assert!(!differs("printing", "putchar('0' + id % 10)"));
     }
 }
 

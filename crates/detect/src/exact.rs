@@ -120,10 +120,13 @@ impl<W: Clone> Exact<W> {
                 None => self.granules.entry(granule).or_default(),
             };
             let unordered = &mut self.unordered;
+            // Only an access that spans several granules can be met twice.
+            let of_earlier_granules = unordered.len();
             list.retain(|old| {
                 let ordered = old.thread == thread || hb.fully_ordered(thread, old.thread, old.epoch);
                 let conflict = old.mask & mask != 0 && old.flags.conflicts(flags);
-                if !ordered && conflict && unordered.iter().all(|(serial, _)| *serial != old.serial) {
+                let is_new = |earlier: &[(u64, W)]| earlier.iter().all(|(serial, _)| *serial != old.serial);
+                if !ordered && conflict && is_new(&unordered[..of_earlier_granules]) {
                     unordered.push((old.serial, old.witness.clone()));
                 }
                 let stronger = (flags.write || !old.flags.write) && (old.flags.atomic || !flags.atomic);

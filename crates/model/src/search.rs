@@ -101,7 +101,7 @@ pub struct Reversals {
     pub length: PauseLength,
     /// Stack frames that make a location; with 0, no edges are observed.
     pub frames: u8,
-    /// Whether watched plain accesses count as operations.
+    /// Only released runtimes read this. They then count watched plain accesses as operations.
     pub accesses: bool,
     /// Operations and yields of a baseline run: all pauses together wait for about that many.
     pub patience: (u64, u64),

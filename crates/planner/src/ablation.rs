@@ -28,16 +28,12 @@ pub enum Rule {
     CallEdges,
     /// Runs in which timers expire early, and signals arrive inside critical sections.
     EarlySignals,
-    /// Tests of the edges between racing accesses.
-    AccessEdges,
     /// The separate search of a long test's beginning.
     Beginning,
     /// The pauses of the opening and of the runs like it.
     RankedPauses,
     /// The runs that prefer the newest thread.
     Newest,
-    /// The schedule with short time slices, for programs that try locks.
-    ShortSlices,
     /// The schedule whose pauses wait much longer than the first run took.
     LongLag,
     /// A run of its own for each edge to a `free`.
@@ -50,7 +46,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 17] = [
+    pub const ALL: [(Rule, &str); 15] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -59,11 +55,9 @@ impl Rule {
         (Rule::FreedUses, "freed-uses"),
         (Rule::CallEdges, "call-edges"),
         (Rule::EarlySignals, "early-signals"),
-        (Rule::AccessEdges, "access-edges"),
         (Rule::Beginning, "beginning"),
         (Rule::RankedPauses, "ranked-pauses"),
         (Rule::Newest, "newest"),
-        (Rule::ShortSlices, "short-slices"),
         (Rule::LongLag, "long-lag"),
         (Rule::EdgesToFree, "edges-to-free"),
         (Rule::SingleEdges, "single-edges"),

@@ -39,7 +39,7 @@ impl Search for CallEdges {
             runs if runs >= context.settings.optional(u32::MAX) => None,
             0 => Some(Test::default()),
             _ => frontier
-                .test_source(true)
+                .test_source()
                 .or_else(|| is_affordable.then(|| frontier.test_alone())?),
         };
         let Some(test) = test else { return Vec::new() };

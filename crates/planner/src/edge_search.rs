@@ -6,7 +6,6 @@
 
 use crate::edge_class::{EdgeClass, Origin};
 use crate::effort::{ATTEMPTS, Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, Settings};
-use crate::frontier::Frontier;
 use crate::item::{Item, Observation, Passes, RunEnd, RunSummary, Scope};
 use crate::schedules::{FIXED, OPENING, Schedule, Schedules};
 use crate::search::{Context, Others, Progress, Search, URGENT_WEIGHT, View};
@@ -91,7 +90,7 @@ impl EdgeSearch {
             quiet: settings.earlier_quiet,
             price: (first.counts.detection_cost(), first.counts.plain_cost()),
             scope,
-            schedules: Schedules::new(settings, first, false),
+            schedules: Schedules::new(settings, first),
             origins: BTreeMap::new(),
             in_beginning,
             is_for_late_edges,
@@ -251,11 +250,7 @@ impl EdgeSearch {
 
     /// The number of edges that are neither reversed nor forced.
     pub fn untested(&self) -> u32 {
-        self.schedules
-            .frontiers()
-            .map(|frontier| frontier.untested().count() as u32)
-            .sum::<u32>()
-            + self.schedules.forgotten
+        self.schedules.frontier.untested().count() as u32 + self.schedules.forgotten
     }
 
     /// The figures for the report, with the edges that were tested in the beginning.
@@ -282,9 +277,7 @@ impl EdgeSearch {
             operations_skipped: self.operations_skipped,
             ..EdgeCounts::default()
         };
-        for part in self.schedules.frontiers().map(Frontier::coverage) {
-            total.add(&part);
-        }
+        total.add(&self.schedules.frontier.coverage());
         total
     }
 }
@@ -343,7 +336,7 @@ impl Search for EdgeSearch {
         let batch = (allowance.runs() / BATCH).clamp(2, BATCH / 2);
         let size = match () {
             // A run that pauses at all untested edges must know what the last one has tested.
-            () if made < FIXED || self.schedules.frontiers().any(|frontier| frontier.open() > 0) => 1,
+            () if made < FIXED || self.schedules.frontier.open() > 0 => 1,
             () if self.schedules.has_tests(singles) => batch,
             () => self.quiet_wanted(settings).saturating_sub(self.quiet).clamp(1, batch),
         };

@@ -5,6 +5,9 @@
 //! A test follows the schedule that showed the edge up to that point, so it reaches the edge however rare that schedule
 //! is, and then pauses at later occurrences too. One run carries the tests of all untested edges.
 //!
+//! A pause counts as a test only if a thread could have come between. Hand-offs are resolved by these tests and not one by one, since an
+//! object that moves through a locked queue gives thousands of pairs and a few dozen edges (Sulzmann and Stadtmüller, MPLR 2020).
+//!
 //! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks. So do [pairs of locations](crate::edge_pairs).
 //!
 //! A packed test hides the edges that directly follow its first pause, and an edge that matters only once is then tested in vain at a later
@@ -219,18 +222,13 @@ impl Frontier {
         self.queue.iter().filter(|location| self.is_open(**location)).count()
     }
 
-    /// Whether some edge was only tested together with others.
-    pub fn has_packed(&self) -> bool {
-        !self.packed.is_empty()
-    }
-
     /// Whether some edge or pair of locations waits for a run of its own.
     pub fn has_singles(&self) -> bool {
-        self.has_packed() || !self.spare.is_empty() || !self.pairs.is_empty()
+        !self.packed.is_empty() || !self.spare.is_empty() || !self.pairs.is_empty()
     }
 
-    /// The test of the oldest untested edge; with `all`, of the other untested ones too.
-    pub fn test_source(&mut self, all: bool) -> Option<Test> {
+    /// The test of all untested edges, from the schedule that showed the oldest.
+    pub fn test_source(&mut self) -> Option<Test> {
         let location = loop {
             let location = self.queue.pop_front()?;
             if self.is_open(location) {
@@ -244,7 +242,7 @@ impl Frontier {
             self.queue.push_back(location);
         }
         let prefixes = witness.as_ref().map(Witness::prefixes).unwrap_or_default();
-        let sources = if all { self.untested().collect() } else { vec![location] };
+        let sources = Vec::from_iter(self.untested());
         self.packed.extend(witness.filter(|_| sources.len() > 1));
         Some(Test {
             prefixes,

@@ -27,7 +27,8 @@ impl Scope {
     pub const BEGINNING_STEPS: u64 = 1 << 12;
     /// Those from which a run is long.
     pub const LONG_STEPS: u64 = 1 << 15;
-    const BEGINNING_SLICE: u32 = 128;
+    /// The longest time slice of a beginning.
+    pub const BEGINNING_SLICE: u32 = 128;
     const PROBE_STEPS: u64 = 1 << 18;
     /// Watched accesses are scheduling points too, so a run with some needs a larger bound to get as far.
     const WATCHING_FACTOR: u64 = 4;

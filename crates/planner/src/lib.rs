@@ -7,7 +7,6 @@
 #![forbid(unsafe_code)]
 
 pub mod ablation;
-mod access_edges;
 mod calls;
 mod directed;
 mod early_signals;
@@ -19,7 +18,6 @@ mod exhaustive;
 mod freed_uses;
 pub mod frontier;
 mod item;
-mod own_code;
 mod planner;
 pub mod policies;
 pub mod price;
@@ -37,5 +35,5 @@ pub use item::{Choice, Item, Observation, Passes, RandomRun, RunEnd, RunSummary,
 pub use planner::{Batch, Planner, Reach};
 pub use price::Purse;
 pub use random_search::RandomSearch;
-pub use schedules::{SHORT_SLICE, Schedule};
+pub use schedules::Schedule;
 pub use search::{Allowances, Context, OpenGroup, Others, Progress, Search, Traits, View};

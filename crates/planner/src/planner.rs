@@ -5,7 +5,6 @@
 //! for all others, unless a race is proven. A higher effort goes on from where the normal one is finished.
 
 use crate::ablation::Rule;
-use crate::access_edges::AccessEdges;
 use crate::calls::CallEdges;
 use crate::directed::Directed;
 use crate::early_signals::EarlySignals;
@@ -35,7 +34,6 @@ fn searches(edges: Option<EdgeSearch>, directed: Directed, reach: Reach) -> Vec<
         optional(Lane::new(StaleReads::default(), Rule::StaleReads)),
         optional(Lane::new(CallEdges::default(), Rule::CallEdges)),
         optional(Lane::new(EarlySignals::default(), Rule::EarlySignals)),
-        optional(Lane::new(AccessEdges::default(), Rule::AccessEdges)),
         optional(Lane::new(RandomSchedules::default(), Rule::Random)),
     ];
     lanes.into_iter().flatten().collect()

@@ -4,14 +4,12 @@
 //! by turns. They pause most often at the edges that are still untested, and one run has no pauses.
 //! After that, every second run tests the edges that are left, and then
 //! single edges and pairs while runs are cheap. Pairs that get no run of their own share one.
-//! The others have ranked pauses again, or are random walks once no test is left.
+//! All others have ranked pauses again. No policy here depends on code addresses, since a failure is repeated in the plain bodies.
 
 use crate::ablation::Rule;
 use crate::effort::{MAX_RUNS, Settings};
 use crate::frontier::{Frontier, Test};
 use crate::item::{RunSummary, Scope};
-use crate::own_code::OwnEdges;
-use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::extension::StallLimit;
@@ -22,11 +20,6 @@ use std::collections::BTreeSet;
 pub const FIXED: u32 = 4;
 /// The schedules before the first test of an edge. Ranked pauses find more bugs in as many runs, but may never test the last edges.
 pub(crate) const OPENING: u32 = 9;
-/// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
-pub const SHORT_SLICE: u32 = 2;
-/// A thread that polls under a lock uses up each of its time slices. If short slices make a run this many times shorter,
-/// all further schedules have them.
-const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
 /// The shortest time slice of the opening's runs. A thread that polls uses up each of its slices.
@@ -34,8 +27,6 @@ const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// Random schedules switch with these multiples of the requested probability in turn, in tenths.
-const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// The scheduling points for which the pauses of one schedule may wait, however short the first run was.
 const LONG_LAG: u64 = 1 << 16;
 /// The shortest wait of [`Schedule::with_long_waits`].
@@ -91,7 +82,7 @@ impl Schedule {
 
     /// The schedules of the quick effort after this first run. New and woken threads go first in both, and the second has ranked pauses.
     pub fn in_parallel(settings: &Settings, first: &RunSummary) -> [Schedule; 2] {
-        let mut schedules = Schedules::new(settings, first, false);
+        let mut schedules = Schedules::new(settings, first);
         let mut without_pauses = schedules.sliced(Base::Newest, Test::default());
         without_pauses.reversals.frames = 0;
         [without_pauses, schedules.ranked_without_stalls(Base::Newest, first)]
@@ -99,7 +90,7 @@ impl Schedule {
 
     /// This many further schedules with ranked pauses, which need no results of each other.
     pub fn with_ranked_pauses(settings: &Settings, first: &RunSummary, count: u32) -> Vec<Schedule> {
-        let mut schedules = Schedules::new(settings, first, false);
+        let mut schedules = Schedules::new(settings, first);
         // The search and the quick effort have had the schedules of the usual seed.
         schedules.rng = Rng::new(!settings.seed);
         let bases = [Base::Fifo, Base::Newest].into_iter().cycle().take(count as usize);
@@ -193,17 +184,13 @@ impl Schedule {
 pub struct Schedules {
     /// The edges seen so far.
     pub frontier: Frontier,
-    /// Those of the user's code, once the others have lost frames.
-    own: Option<OwnEdges>,
-    policies: Policies,
+    /// The scheduling points of the first run.
+    steps: u64,
     switch: u32,
     rng: Rng,
     /// Everything of a run's reversals that does not change.
     reversals: Reversals,
-    /// The time slice of all further schedules, if the program polls.
-    quantum: Option<u32>,
     made: u32,
-    random: u32,
     /// The runs with ranked pauses so far.
     ranked: u32,
     /// The pairs that get no run of their own have had their common one.
@@ -219,28 +206,21 @@ pub struct Schedules {
 }
 
 impl Schedules {
-    /// For a program with this `first` run. With `accesses`, the watched accesses have edges too.
-    pub fn new(settings: &Settings, first: &RunSummary, accesses: bool) -> Schedules {
+    /// For a program with this `first` run.
+    pub fn new(settings: &Settings, first: &RunSummary) -> Schedules {
         let (seed, switch) = (settings.seed, settings.switch);
-        let policies = Policies::new(seed, switch, &first.thread_steps);
+        let steps = first.thread_steps.iter().sum::<u64>().max(1);
         Schedules {
             frontier: Frontier::default(),
-            own: None,
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
                 frames: FRAMES[0],
-                accesses,
-                patience: (
-                    policies.steps,
-                    first.processes.iter().map(|(_, observed)| observed.yields).sum(),
-                ),
+                patience: (steps, first.processes.iter().map(|(_, observed)| observed.yields).sum()),
                 ..Reversals::default()
             },
-            policies,
-            quantum: None,
+            steps,
             made: 0,
-            random: 0,
             ranked: 0,
             has_packed_pairs: false,
             forgotten: 0,
@@ -274,18 +254,9 @@ impl Schedules {
         self.reversals.frames == FRAMES[0]
     }
 
-    /// The edges that a complete search must test: the user's own, if they are kept apart, and all others.
-    pub fn frontiers(&self) -> impl Iterator<Item = &Frontier> {
-        self.own.iter().map(OwnEdges::frontier).chain([&self.frontier])
-    }
-
     /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge.
     pub fn has_tests(&self, singles: u32) -> bool {
-        let has_tests = self
-            .own
-            .as_ref()
-            .is_some_and(|own| own.has_tests(self.singles(singles)))
-            || self.forgotten > 0
+        let has_tests = self.forgotten > 0
             || self.frontier.open() > 0
             || self.uses(Rule::EdgesToFree) && self.frontier.has_edges_to_free()
             || self.made < self.singles(singles) && self.frontier.has_singles()
@@ -303,11 +274,9 @@ impl Schedules {
             0 => self.schedule(Base::Fifo, Test::default()),
             // Workers that take turns overlap as on several cores. A pause would let one of them do all the work.
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
-            // A paused thread rarely holds a lock that another one tries.
-            3 if self.has_try_lock_edges && self.uses(Rule::ShortSlices) => self.short_slices(),
             made if made == OPENING + 1 && self.uses(Rule::LongLag) && self.uses(Rule::EdgeTests) => self.long_lag(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
-            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
+            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.ranked()),
         }
     }
 
@@ -338,47 +307,22 @@ impl Schedules {
         schedule
     }
 
+    /// A schedule with the shortest time slice that gives a run no more than [`MAX_SWITCHES`].
     fn sliced(&mut self, base: Base, test: Test) -> Schedule {
-        let mut schedule = self.schedule(base, test);
-        schedule.quantum.get_or_insert(self.slice(MIN_PARALLEL_SLICE));
-        schedule
-    }
-
-    fn short_slices(&mut self) -> Schedule {
         Schedule {
-            quantum: Some(self.slice(SHORT_SLICE.into())),
-            ..self.schedule(Base::Fifo, Test::default())
+            quantum: u32::try_from((self.steps / MAX_SWITCHES).max(MIN_PARALLEL_SLICE)).ok(),
+            ..self.schedule(base, test)
         }
-    }
-
-    /// The shortest time slice that gives a run no more than [`MAX_SWITCHES`].
-    fn slice(&self, least: u64) -> u32 {
-        u32::try_from((self.policies.steps / MAX_SWITCHES).max(least)).unwrap_or(u32::MAX)
-    }
-
-    /// A random schedule without pauses.
-    fn random(&mut self) -> Schedule {
-        let number = self.random;
-        self.random += 1;
-        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
-        let tenths = SWITCH_TENTHS[(number / 2) as usize % SWITCH_TENTHS.len()];
-        let base = match number % 4 {
-            1 if steps <= MAX_SWITCHES => Base::Surw {
-                seed,
-                counts: self.policies.counts.clone(),
-            },
-            3 if steps <= MAX_SWITCHES => Base::Pos { seed },
-            _ => self.walk(self.switch * tenths / 10),
-        };
-        self.schedule(base, Test::default())
     }
 
     /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
     pub fn pausing_at(&mut self, sources: Vec<u64>, number: u32) -> Schedule {
-        let base = if number == 0 {
-            Base::Fifo
-        } else {
-            self.walk(self.switch / 8)
+        let base = match number {
+            0 => Base::Fifo,
+            _ => Base::Random {
+                seed: self.rng.bits(),
+                switch: u64::from(self.switch / 8).min(1024 * MAX_SWITCHES / self.steps).max(1) as u32,
+            },
         };
         let test = Test {
             sources,
@@ -398,7 +342,7 @@ impl Schedules {
                 ..self.reversals.clone()
             },
             test,
-            quantum: self.quantum,
+            quantum: None,
             has_long_waits: false,
             skips_no_time: false,
             has_fork_edges: self.has_fork_edges,
@@ -412,14 +356,9 @@ impl Schedules {
             return None;
         }
         let is_open = self.frontier.open() > 0;
-        if let Some(test) = self.own.as_mut().and_then(|own| own.next(singles, is_open)) {
-            let mut schedule = self.schedule(Base::Fifo, test);
-            schedule.reversals.frames = FULL_STACK;
-            return Some(schedule);
-        }
         let is_turn_of_free = (!is_open || self.made % 4 == 3) && self.uses(Rule::EdgesToFree);
         let test = (is_turn_of_free.then(|| self.frontier.test_edge_to_free()).flatten())
-            .or_else(|| self.frontier.test_source(true))
+            .or_else(|| self.frontier.test_source())
             .or_else(|| self.next_single(singles))?;
         Some(self.schedule(Base::Fifo, test))
     }
@@ -440,31 +379,11 @@ impl Schedules {
             .or_else(|| frontier.test_alone())
     }
 
-    /// A random walk that switches with this probability, or less in a long run.
-    fn walk(&mut self, switch: u32) -> Base {
-        let most = (1024 * MAX_SWITCHES / self.policies.steps.max(1)).clamp(1, 1024) as u32;
-        Base::Random {
-            seed: self.rng.bits(),
-            switch: switch.clamp(1, most),
-        }
-    }
-
     /// Takes in the run of a schedule. Returns the number of new edges.
     pub fn observe(&mut self, schedule: &Schedule, run: &RunSummary, singles: u32) -> usize {
         let processes: Vec<(ProcessName, &Observed)> = run.processes.iter().map(|(name, seen)| (*name, seen)).collect();
-        let steps = if run.thread_steps.is_empty() {
-            u64::MAX
-        } else {
-            run.steps()
-        };
         self.has_try_lock_edges |= run.tries_locks;
-        if schedule.quantum.is_some() && self.quantum.is_none() && steps < self.policies.steps / POLLING_FACTOR {
-            (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
-        }
         if schedule.reversals.frames != self.reversals.frames {
-            if let Some(own) = self.own.as_mut().filter(|_| schedule.has_full_stacks()) {
-                own.observe(&schedule.test, run);
-            }
             return 1;
         }
         let new = self.frontier.observe(&schedule.test, &processes);
@@ -477,9 +396,6 @@ impl Schedules {
         let edges = self.frontier.untested().count() + self.frontier.tested().count() / 4;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
         if let Some(frames) = coarser.filter(|_| edges > singles.clamp(MAX_RUNS / 2, MAX_RUNS) as usize) {
-            if self.has_full_stacks() {
-                self.own = OwnEdges::of(&schedule.test, run);
-            }
             self.reversals.frames = frames;
             self.forgotten = self.frontier.locations().count() as u32;
             self.frontier.restart();

@@ -64,8 +64,6 @@ pub struct Others {
     pub has_made_all: bool,
     /// Their number, if they also cover all of the program.
     pub executions: Option<u64>,
-    /// A run that watched the racing accesses has failed.
-    pub has_failed: bool,
     /// All work of the effort is done.
     pub is_finished: bool,
 }
@@ -155,7 +153,7 @@ impl<'a> Context<'a> {
     /// Whether runs without detection may still show a failure that is worth their cost.
     pub(crate) fn seeks_failures(&self) -> bool {
         let is_wanted = (self.view.has_passing_run).map_or(self.allowance.runs() > 1, |has_one| !has_one);
-        is_wanted && !self.view.has_harmful_race && !self.others.has_failed
+        is_wanted && !self.view.has_harmful_race
     }
 }
 

@@ -148,6 +148,7 @@ impl StaleReads {
             schedule: test.map_or_else(|| Schedule::of(base), |test| test.with_seed(seed)),
             weak: Weak {
                 model: match settings.memory_model {
+                    _ if !context.traits.can_read_stale => MemoryModel::Sc,
                     MemoryModel::C11 if is_tso => MemoryModel::Tso,
                     model => model,
                 },

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 // `object::VERSION` and `unseen::SIZE` of the crate `wire`. A test there compares them.
-#define DEADHEAT_OBJECT_VERSION 6
+#define DEADHEAT_OBJECT_VERSION 7
 #define DEADHEAT_UNSEEN_SIZE 8192
 
 // dh_ctx: the running thread's context, in all lanes, for 4-byte and 16-byte compares.

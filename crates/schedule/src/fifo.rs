@@ -12,6 +12,9 @@
 //! sequence, or they could end inside the lock every time. A test may start its poller anew in each round, so a thread begins with the
 //! quantum of an older one that has ended.
 //!
+//! A thread may also poll with writes, as the reader of a spin lock does. So whenever a quantum ends at an atomic, all later ones are halved,
+//! until a switch costs a noticeable part of them.
+//!
 //! A timed wait runs out only when nothing else can run.
 
 use crate::{Answer, Cause, Policy, Question, Rng};
@@ -24,6 +27,8 @@ const HALVING: u64 = 8;
 const SHORTEST: u32 = 64;
 /// It shrinks to this after a thread that has given way, since the two probably wait for each other.
 const SHORTEST_AFTER_YIELD: u32 = 16;
+/// The quantum of all threads shrinks to this while they work on atomics.
+const SHORTEST_COMMON: u32 = 2048;
 /// A turn is brief if this many of them, and of the shortest quantum, fit into the quantum before it.
 const BRIEF: u32 = 8;
 
@@ -143,6 +148,9 @@ impl Policy for Fifo {
         let is_busy_loop = q.cause == Cause::Spin && self.used >= BRIEF * SHORTEST;
         let is_at_atomic = other.is_some() && (is_busy_loop || matches!(next, Some(Operation::Atomic(_))));
         self.ended_at_atomic = is_at_atomic.then_some((q.running, if is_busy_loop { self.used } else { self.quantum }));
+        if is_at_atomic && self.usual > SHORTEST_COMMON {
+            self.usual = (self.usual / 2).max(SHORTEST_COMMON);
+        }
         let run = other.unwrap_or_else(|| q.oldest_or_running());
         (self.used, self.quantum) = (0, self.quantum_of(run, q.cause));
         Answer::run(run)
@@ -280,7 +288,21 @@ mod tests {
         let polling = last_quanta(36, Cause::Blocked);
         assert!(polling[0] < 900 && polling.iter().any(|quantum| *quantum != polling[0]), "{polling:?}");
         let working = [last_quanta(1000, Cause::Blocked), last_quanta(36, Cause::Yield)].concat();
-        assert!(working.iter().all(|quantum| *quantum > 7900), "{working:?}");
+        assert!(working.iter().all(|quantum| *quantum > SHORTEST_COMMON - SHORTEST), "{working:?}");
+    }
+
+    #[test]
+    fn all_quanta_are_halved_while_they_end_at_atomics() {
+        use deadheat_model::{Access, ByteRange, SiteId, SiteKind};
+        let update = Operation::Atomic(Access {
+            thread: ThreadId(0),
+            site: SiteId { module: 0, index: 0 },
+            kind: SiteKind::AtomicUpdate,
+            bytes: ByteRange { start: 8, len: 4 },
+        });
+        let hundreds = turns(16_000, update, 6).into_iter().map(|points| points.div_ceil(100));
+        assert!(hundreds.take(3).eq([160, 80, 40]));
+        assert!((SHORTEST_COMMON - SHORTEST..=SHORTEST_COMMON).contains(&turns(16_000, update, 20)[19]));
     }
 
     #[test]

@@ -84,7 +84,6 @@ pub struct Search {
     observed: Observed,
     running: ThreadId,
     observes: bool,
-    accesses: bool,
     has_fork_edges: bool,
     has_try_lock_edges: bool,
     /// The lock that the next operation tries.
@@ -105,7 +104,6 @@ impl Search {
             observed: Observed::default(),
             running: first,
             observes: reversals.frames > 0,
-            accesses: reversals.accesses,
             has_fork_edges: false,
             has_try_lock_edges: false,
             tried: None,
@@ -397,7 +395,7 @@ impl Search {
 
     #[inline(always)]
     fn counts(&self, next: &Operation) -> bool {
-        self.accesses || !matches!(next, Operation::Access(access) if !access.kind.is_atomic())
+        !matches!(next, Operation::Access(access) if !access.kind.is_atomic())
     }
 
     #[inline(always)]

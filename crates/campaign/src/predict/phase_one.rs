@@ -10,12 +10,14 @@ use deadheat_confirm::log::Example;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{Executor, Run, RunError};
 use deadheat_model::SiteId;
-use deadheat_planner::SHORT_SLICE;
 use deadheat_planner::policies::EVEN;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::sync::Arc;
 use std::time::Duration;
+
+/// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
+const SHORT_SLICE: u32 = 2;
 
 /// What phase 1 has found.
 #[derive(Debug, Default)]
@@ -79,7 +81,12 @@ impl PhaseOne {
 
     /// Detects under `fifo`. With a seed, also under two schedules that spread a pool's jobs over its workers. Returns
     /// the first run of each schedule.
-    pub fn look(&mut self, executor: Executor<'_>, hang_yields: u64, seed: Option<u64>) -> Result<Vec<Example>, RunError> {
+    pub fn look(
+        &mut self,
+        executor: Executor<'_>,
+        hang_yields: u64,
+        seed: Option<u64>,
+    ) -> Result<Vec<Example>, RunError> {
         let mut runs = Vec::new();
         let bounds = Plan {
             hang_yields,

@@ -33,13 +33,30 @@ fn run_test(program: &Program, base: Kind, test: &Test) -> Execution {
     run(program, base, prefix.unwrap_or_default(), &reversals)
 }
 
+/// The same test without the pauses at other edges.
+fn of_one_edge(test: Test) -> Test {
+    let edge = test.prefixes.iter().find_map(|(_, prefix)| prefix.reverse);
+    Test {
+        sources: Vec::from_iter(edge.map(|edge| edge.source.location)),
+        ..test
+    }
+}
+
 /// The runs of a search that tests every occurrence of every edge, without any random schedule.
 fn search(program: &Program) -> Vec<Execution> {
     let (mut frontier, mut runs) = (Frontier::default(), Vec::new());
     let mut fixed = [FIFO, Kind::Newest { quantum: 0 }, Kind::Fifo { quantum: 2 }].into_iter();
     loop {
         let next = fixed.next().map(|base| (base, Test::default()));
-        let next = next.or_else(|| Some((FIFO, frontier.test_source(false).or_else(|| frontier.test_pair())?)));
+        let next = next.or_else(|| {
+            Some((
+                FIFO,
+                frontier
+                    .test_source()
+                    .map(of_one_edge)
+                    .or_else(|| frontier.test_pair())?,
+            ))
+        });
         let Some((base, test)) = next else { break };
         let execution = run_test(program, base, &test);
         assert!(test.prefixes.is_empty() || execution.observed.reached, "{program:?}");

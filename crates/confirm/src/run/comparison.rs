@@ -42,8 +42,9 @@ fn without_values<T: Clone>(records: &[Of<T>], witnesses: fn(&mut T) -> [&mut Wi
 }
 
 impl Run {
-    /// What differs between the ends and the records of two runs, apart from times and ids.
-    pub fn difference(&self, other: &Run) -> Option<Difference> {
+    /// What differs between the ends and the records of two runs, apart from times and ids. Unless it `counts_iterations`, loops may
+    /// differ in length: a program that formats an id or reads its own memory usage does that in any two runs.
+    pub fn difference(&self, other: &Run, counts_iterations: bool) -> Option<Difference> {
         // An object in a dead frame holds what the runtime has left there, so the runs need only agree on where it is first used.
         let [dead, other_dead] = [self, other].map(|run| {
             let mut misuses = run.records.misuses.iter();
@@ -56,7 +57,8 @@ impl Run {
         // An id with more digits, such as a thread's in a Rust panic, takes more iterations to print.
         let prints_more =
             self.stdout.kept.len() != other.stdout.kept.len() || self.stderr.kept.len() != other.stderr.kept.len();
-        fields!(self, other; end, judgement).or_else(|| self.records.difference(&other.records, !prints_more))
+        let of_records = || (self.records).difference(&other.records, counts_iterations && !prints_more);
+        fields!(self, other; end, judgement).or_else(of_records)
     }
 }
 

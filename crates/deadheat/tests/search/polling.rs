@@ -60,3 +60,52 @@ fn polled_hand_offs_under_a_rust_mutex_get_detection() {
     let suite = report(&place, &["test", "--effort", "quick", "./polling"]).unwrap();
     assert_eq!(suite["tests"][0]["status"], "clean", "{suite}");
 }
+
+/// Readers of a spin lock announce themselves and withdraw, so each round writes. The writer yields while it holds the lock.
+const WRITING_READERS: &str = r#"
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
+static atomic_int lock = 1;
+static void *reader(void *unused) {
+    while (atomic_fetch_add(&lock, 2) & 1) atomic_fetch_sub(&lock, 2);
+    return unused;
+}
+int main(void) {
+    pthread_t readers[4];
+    for (int i = 0; i < 4; i++) pthread_create(&readers[i], 0, reader, 0);
+    for (int i = 0; i < 10; i++) sched_yield();
+    atomic_fetch_and(&lock, ~1);
+    for (int i = 0; i < 4; i++) pthread_join(readers[i], 0);
+}
+"#;
+
+/// The main thread counts its polls until a worker has run.
+const COUNTED_POLLS: &str = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+static atomic_long polls, is_done;
+static void *worker(void *unused) { is_done = 1; return unused; }
+int main(void) {
+    for (int round = 0; round < 3; round++) {
+        pthread_t thread;
+        pthread_create(&thread, 0, worker, 0);
+        while (!atomic_exchange(&is_done, 0)) polls++;
+        pthread_join(thread, 0);
+    }
+}
+"#;
+
+#[test]
+fn a_test_that_is_long_only_because_it_polls_gets_a_whole_search() {
+    for (name, source) in [("polling-readers", WRITING_READERS), ("polling-counted", COUNTED_POLLS)] {
+        let place = Place::new(name);
+        let program = place.build("polling", source);
+        let suite = report(&place, &["test", program.to_str().unwrap()]).unwrap();
+        let test = &suite["tests"][0];
+        assert!(
+            test["status"] == "clean" && test["schedules"].as_u64().unwrap() >= 20,
+            "{name}: {test}"
+        );
+    }
+}

@@ -23,10 +23,10 @@ fn runs(suite: &Value) -> u64 {
     suite["stats"]["runs"].as_u64().unwrap()
 }
 
-#[test]
-fn the_share_of_a_very_long_test_pays_for_the_tries_of_pairs_that_no_run_left_unordered() {
-    let each = |text: &str| String::from_iter((0..8).map(|n| text.replace('N', &n.to_string())));
-    let source = format!(
+/// A program in which only a lock orders this many pairs of statements.
+fn ordered_pairs(pairs: u32, set_up: &str) -> String {
+    let each = |text: &str| String::from_iter((0..pairs).map(|n| text.replace('N', &n.to_string())));
+    format!(
         r#"
 #include <pthread.h>
 #include <stdlib.h>
@@ -36,7 +36,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static void pass(void) {{ pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); }}
 static void *later(void *unused) {{ sleep(1000); pass(); {} return unused; }}
 int main(void) {{
-    {COSTLY}
+    {set_up}
     pthread_t thread;
     pthread_create(&thread, 0, later, 0);
     {}
@@ -46,12 +46,32 @@ int main(void) {{
         each("volatile long vN;\n"),
         each("vN = 2;\n"),
         each("vN = 1;\n")
-    );
-    let suite = suite_of(&Place::new("price-tries"), &source);
+    )
+}
+
+#[test]
+fn the_share_of_a_very_long_test_pays_for_the_tries_of_pairs_that_no_run_left_unordered() {
+    let suite = suite_of(&Place::new("price-tries"), &ordered_pairs(8, COSTLY));
     assert_eq!(suite["stats"]["candidates"], 8, "{suite}");
     // The least schedules of a test are not paid from its share.
     let other_runs = runs(&suite) - suite["stats"]["schedules"].as_u64().unwrap();
     assert!(suite["tests"][0]["status"] == "checked" && other_runs < 8, "{suite}");
+}
+
+#[test]
+fn only_a_few_of_many_ordered_pairs_get_tries_beyond_the_share() {
+    let place = Place::new("price-many-pairs");
+    // A run counts for about a third of the share, so the tries of all pairs would not fit.
+    let program = place.build("test", &ordered_pairs(90, "void *volatile block = malloc(200 << 20);"));
+    let tests = (0..12).map(|n| format!("add_test(test{n} {} {n})\n", program.display()));
+    place.write("CTestTestfile.cmake", &String::from_iter(tests));
+    let suite = report(&place, &["test", "--no-reuse", "."]).unwrap();
+    for test in suite["tests"].as_array().unwrap() {
+        assert!(
+            test["candidates"] == 90 && test["runs"].as_u64().unwrap() < 90,
+            "{test}"
+        );
+    }
 }
 
 #[test]

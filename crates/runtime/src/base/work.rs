@@ -24,6 +24,8 @@ static RARE: Shared<Cell<RareWork>> = Shared::cell(RareWork {
 
 static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
 
+static HAS_BOUND_SOCKET: Shared<Cell<bool>> = Shared::cell(false);
+
 static ATOMIC_VARIABLES: Shared<Cell<u64>> = Shared::cell(0);
 
 /// The most atomic variables that had a state of their own at once, as of the last heartbeat.
@@ -45,6 +47,16 @@ pub fn repeated_steps() -> u64 {
 #[inline(always)]
 pub fn batch(steps: u32) {
     REPEATED_STEPS.update(|count| count + u64::from(steps));
+}
+
+/// The program gives a socket an address.
+pub fn bind_socket() {
+    HAS_BOUND_SOCKET.set(true);
+}
+
+/// Whether the program has given a socket an address.
+pub fn has_bound_socket() -> bool {
+    HAS_BOUND_SOCKET.get()
 }
 
 /// The counts so far.

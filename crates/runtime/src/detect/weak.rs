@@ -165,7 +165,7 @@ static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The start-up is over.
 pub fn start(plan: &'static Weak, varies_wake_ups: bool) {
-    let Some(clocks) = &mut clocks::clocks().filter(|clocks| clocks.keeps_full() && !STOPPED.get()) else {
+    let Some(clocks) = &mut clocks::clocks().filter(|clocks| clocks.keeps_full()) else {
         return;
     };
     clocks.keep_histories();
@@ -362,7 +362,9 @@ impl State {
     fn choose(&mut self, thread: ThreadId, kind: Kind, most: Option<u8>) -> Option<u8> {
         let (ordinal, wanted) = (self.of(thread).ordinal, self.wanted(thread, kind));
         self.of(thread).ordinal += 1;
-        let most = most.filter(|_| !STOPPED.get() && !state::scheduler().others.get());
+        // A wait may return early whatever barriers unseen code has.
+        let is_possible = !STOPPED.get() || matches!(kind, Kind::Spurious | Kind::Waiter);
+        let most = most.filter(|_| is_possible && !state::scheduler().others.get());
         HAS_REFUSED.update(|old| old || wanted > most && kind != Kind::NoFence);
         let most = most?;
         self.run.opportunities += 1;

@@ -243,6 +243,7 @@ fn keyed(key: c_int) -> Option<String> {
 
 interpose! {
     fn bind(t; fd: c_int, address: *const c_void, len: c_uint) -> c_int {
+        crate::base::work::bind_socket();
         let result = real!(bind: fn(c_int, *const c_void, c_uint) -> c_int)(fd, address, len);
         let is_taken = result < 0 && crate::base::sys::errno() == libc::EADDRINUSE;
         let field = |number: usize| address.cast::<u16>().add(number).read_unaligned();

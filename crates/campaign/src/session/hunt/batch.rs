@@ -20,6 +20,8 @@ enum Done {
     /// An earlier hunt has made its run.
     Recalled(Box<Uneventful>),
     Detection(Box<Detection>),
+    /// The part of a detection run before its cut, which has flagged a new conflict.
+    BeforeCut(Box<Detection>),
     Execution(Box<(Detection, Expansion)>),
     Run(Box<Run>),
     /// The program ended before the runtime began.
@@ -111,12 +113,9 @@ fn make<'b>(hunter: &mut Hunter<'_>, batch: &'b Batch) -> Vec<Made<'b>> {
         _ => &none,
     };
     let (flagged, usual) = (&searches.flagged, &runner.baseline.run);
-    let is_new = |run: &Run| {
-        let mut conflicts = run.records.suspicions.iter().flatten();
-        has_sightings(&run.records)
-            || conflicts.any(|conflict| !flagged.contains(conflict))
-            || announced(run).len() > announced(usual).len()
-    };
+    let has_sign = |run: &Run| has_sightings(&run.records) || announced(run).len() > announced(usual).len();
+    let has_conflict =
+        |run: &Run| (run.records.suspicions.iter().flatten()).any(|conflict| !flagged.contains(conflict));
     let (executor, stop) = (runner.executor(), runner.stopper());
     executor.map(
         hunter.options.jobs,
@@ -124,10 +123,18 @@ fn make<'b>(hunter: &mut Hunter<'_>, batch: &'b Batch) -> Vec<Made<'b>> {
         &stop,
         |executor, (item, plan, key, recalled)| {
             let account = Account::with_limit(batch.limit);
-            let make = || run(executor.charging(&account), item, &plan, examined);
+            let executor = executor.charging(&account);
+            let make = || run(executor, item, &plan, examined);
             let done = match recalled.map_or_else(make, |result: Uneventful| Ok(Done::Recalled(result.into()))) {
-                // Nothing that a run has shown is lost. To finish it belongs to the proof.
-                Err(RunError::Cut(run)) if is_new(&run) => make(),
+                // Nothing that a run has shown is lost. A conflict needs no more of it, and the rest may be a long hang.
+                Err(RunError::Cut(run))
+                    if has_conflict(&run) && !has_sign(&run) && matches!(item, Item::Detect { .. }) =>
+                {
+                    let mut part = plan.clone();
+                    part.extension.second.max_steps = run.records.counts().steps.max(1);
+                    Detection::run(executor, part, Passes::ReadsFrom, examined).map(|made| Done::BeforeCut(made.into()))
+                }
+                Err(RunError::Cut(run)) if has_conflict(&run) || has_sign(&run) => make(),
                 Err(RunError::Cut(_)) => Ok(Done::Cut),
                 done => done,
             };
@@ -180,6 +187,11 @@ fn take_one(
     let must_repeat = match done {
         Done::NoRuntime => true,
         Done::Cut => {
+            result.observation.run.end = RunEnd::Cut;
+            true
+        }
+        Done::BeforeCut(detection) => {
+            result.observation = intake::detection(hunter, *detection)?;
             result.observation.run.end = RunEnd::Cut;
             true
         }

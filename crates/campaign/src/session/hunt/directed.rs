@@ -10,8 +10,16 @@ use deadheat_confirm::candidate::{Rules, Settled};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Account, Case, RunError};
-use deadheat_planner::{Allowance, Batch, Item, Observation, RunEnd};
+use deadheat_model::Verdict;
+use deadheat_planner::price::SECOND;
+use deadheat_planner::{Allowance, Batch, Cost, Item, Observation, RunEnd};
 use std::time::Instant;
+
+/// Under a price, this many pairs that locks have ordered get tries that the share does not pay for. One race can give hundreds.
+const MAX_FREE_PAIRS: usize = 16;
+
+/// Under a price, the runs that look for the failures of one proven race end at this cost.
+const MAX_EXPLAINING: Cost = SECOND / 2;
 
 /// Ranks the claims again if the predictions have changed. The races that a hand-off orders take part if there is an allowance for
 /// them. `proven` is the allowance of the runs that explain a race.
@@ -41,8 +49,10 @@ pub(super) fn rank(hunter: &mut Hunter<'_>, hand_offs: Option<Allowance>, has_wa
     // An attempt that fails is no proof. Where two runs for each candidate would cost more than a suite's price, the share pays.
     let are_tries_free = hunter.runner.share.is_none() || !proven.is_least();
     let had_tries = |race: &Race| hunter.proofs.has_tried_library_pairs && library_may_order(hunter, &race.candidate);
-    let is_urgent = |race: &Race| race.candidate.precise || are_tries_free && race.is_of_first_run && !had_tries(race);
-    ranking.urgent = (ranking.races.iter().copied().filter(|index| is_urgent(race(index)))).collect();
+    let (unordered, mut others): (Vec<_>, Vec<_>) = ranking.tried().partition(|index| race(index).candidate.precise);
+    others.retain(|index| are_tries_free && race(index).is_of_first_run && !had_tries(race(index)));
+    others.truncate(hunter.runner.share.map_or(usize::MAX, |_| MAX_FREE_PAIRS));
+    ranking.urgent = unordered.into_iter().chain(others).collect();
 
     for &index in &ranking.races {
         // The baseline runs may have come since the case was made.
@@ -184,6 +194,7 @@ pub(super) fn direct(hunter: &mut Hunter<'_>, batch: &Batch) -> Vec<Observation>
         Some((group, Cases::of(hunter, group), until, rules))
     };
     let (jobs, stop) = (batch.items.iter().filter_map(job).collect(), hunter.runner.stopper());
+    let is_bounded = hunter.runner.share.is_some() && hunter.options.fails_on <= Verdict::Real;
     let done = (judge.executor).map(
         hunter.options.jobs,
         jobs,
@@ -195,7 +206,15 @@ pub(super) fn direct(hunter: &mut Hunter<'_>, batch: &Batch) -> Vec<Observation>
                 rules: &rules,
                 ..judge
             };
-            let result = cases.advance(judge, until, &stop);
+            let may_end = is_bounded && cases.has_proof();
+            let is_spent = || may_end && account.spent() > MAX_EXPLAINING;
+            let result = cases.advance(judge, until, &|| stop() || is_spent());
+            if let Cases::Pairs(cases) = &mut cases
+                && is_spent()
+            {
+                let proven = cases.iter_mut().filter(|case| case.shown.is_some());
+                proven.for_each(|case| case.settled = case.settled.or(Some(Settled::Tried)));
+            }
             (group, cases, result, account.spent(), begun.elapsed())
         },
     );

@@ -64,6 +64,8 @@ pub(super) struct FirstRuns {
     pub native_failures: u32,
     /// The budget ended during the baseline runs.
     pub is_out_of_time: bool,
+    /// The program ends soon if its time slices are short. The summary is then that of such a run.
+    pub polls: bool,
     /// The stage knows what the program uses.
     pub is_prepared: bool,
 }
@@ -124,6 +126,8 @@ pub(super) struct Proofs {
     pub ranked: (u32, u32, bool, bool, bool),
     /// The time limit of the next proofs, if the run that has shown their candidates was stopped.
     pub limit_after_stop: Option<Duration>,
+    /// Some detection run was costly, so the run of a proof ends when it has shown its races.
+    pub ends_early: bool,
     /// The pairs that a prebuilt library may order have had their first tries.
     pub has_tried_library_pairs: bool,
     /// A use of a freed block has had its further seeds.

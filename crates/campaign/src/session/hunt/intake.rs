@@ -24,6 +24,7 @@ const MANY_EDGES: usize = 32;
 pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Result<Observation, RunError> {
     let (mut run, records) = (summary::of(&detection.first), &detection.first.records);
     hunter.searches.flagged.extend(records.suspicions.iter().flatten());
+    hunter.proofs.ends_early |= run.is_costly();
     hunter.phase.know(&detection.first);
     if hunter.depth.varies_schedules {
         run.classes = classes(hunter, records);

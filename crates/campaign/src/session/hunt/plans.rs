@@ -7,6 +7,7 @@ use deadheat_confirm::Executor;
 use deadheat_confirm::limits::RUNAWAY_FACTOR;
 use deadheat_confirm::sign::Sign;
 use deadheat_planner::{Choice, Item, RandomRun, Scope, Watch};
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
 /// The plan of an item.
@@ -46,7 +47,17 @@ pub(super) fn plan(hunter: &Hunter<'_>, item: &Item) -> Plan {
         Item::Execute(_) => return scripted::plan(hunter.phase.plan(usual), hunter.options.memory_model),
         Item::Try { .. } => usual.clone(),
     };
-    let steps = runner.baseline.run.records.counts().steps;
+    let mut steps = runner.baseline.run.records.counts().steps;
+    if hunter.first.polls {
+        (plan.quantum, steps) = (
+            plan.quantum.min(Scope::BEGINNING_SLICE),
+            hunter.first.summary.counts.steps,
+        );
+        if let Ending::Measured { steps: usual, .. } = &mut plan.extension.ending {
+            *usual = steps;
+        }
+    }
+    // A run that is this long usually polls under a lock, so its sleepers wake early. A cut could not tell a hang from a long wait.
     plan.extension.third.hurries_after = steps.saturating_mul(RUNAWAY_FACTOR.into()).max(Scope::BEGINNING_STEPS);
     plan
 }

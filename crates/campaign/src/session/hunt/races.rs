@@ -67,7 +67,7 @@ pub(super) fn prove_new(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let scope = after_stop.map_or(hunter.searches.scope, |_| Scope::Whole);
     let directs = after_stop.is_some() || hunter.options.is_enough(Verdict::Real) || scope != Scope::Whole;
     let has_whole_run = after_stop.is_none() && first.scope == Scope::Whole && first.summary.end != RunEnd::Stopped;
-    let end = match after_stop.is_some() || first.is_costly() {
+    let end = match after_stop.is_some() || first.is_costly() || hunter.proofs.ends_early {
         true => ProofEnd::Early {
             whole_steps: has_whole_run.then_some(first.summary.counts.steps),
         },

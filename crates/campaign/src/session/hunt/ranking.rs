@@ -94,6 +94,7 @@ impl Ranking {
                 shared.contains(index),
                 !own.precise,
                 own.is_ordered,
+                !own.lacks_one_lock(),
                 &own.first,
                 &own.second,
             )
@@ -140,6 +141,11 @@ impl Ranking {
         let races = self.races.iter().filter(|index| tried.contains(index));
         let targets = races.map(|index| &ledger.races[*index].about.candidate.targets);
         self.suspicious = watched(targets).first.into();
+    }
+
+    /// The races that get tries, in the order of their turns.
+    pub fn tried(&self) -> impl Iterator<Item = usize> {
+        self.race_turns.all()
     }
 
     /// Whether hunts with other inputs have tried a race.

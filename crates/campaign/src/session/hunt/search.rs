@@ -101,7 +101,7 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
 /// A stress loop shows its edges in its first rounds, so those get every kind of run.
 fn search_beginning(hunter: &mut Hunter<'_>) -> Flow {
     let (runner, first) = (&hunter.runner, &hunter.first);
-    let is_long = first.is_costly() && first.summary.is_long();
+    let (is_long, is_costly) = (first.summary.is_long(), first.is_costly());
     let can_cut = runner.endless.is_none() && !runner.baseline.is_bounded() && !shares_files(hunter);
     let is_due = is_long && can_cut && !runner.baseline.has_one_schedule() && hunter.settings.uses(Rule::Beginning);
     let whole = match first.scope {
@@ -123,8 +123,11 @@ fn search_beginning(hunter: &mut Hunter<'_>) -> Flow {
     hunter.times.detecting += begun.elapsed();
     hunter.purse.pay(account.spent());
     prove(hunter)?;
-    // If the start-up is most of a run, its beginning is no cheaper than the whole.
-    if run.end == RunEnd::Bounded && run.counts.detection_cost() < whole / 2 {
+    if run.end == RunEnd::Passed && hunter.first.summary.end == RunEnd::Passed {
+        // The first run was long only because a thread polled for whole time slices.
+        (hunter.first.summary, hunter.first.polls, hunter.searches.scope) = (run, true, Scope::Whole);
+    } else if is_costly && run.end == RunEnd::Bounded && run.counts.detection_cost() < whole / 2 {
+        // If the start-up were most of a run, its beginning would be no cheaper than the whole.
         plan(hunter, Reach::All, Scope::Beginning, &run);
         hunter.searches.has_beginning = true;
         while take_turn(hunter)? {

@@ -22,12 +22,12 @@ pub(super) fn traits(hunter: &Hunter<'_>) -> Traits {
         };
     }
     let sees_barriers = hidden_barriers(hunter).is_empty();
-    let may_wake = hunter.options.max_spurious > 0 && can_differ(hunter) && sees_barriers;
+    let may_wake = hunter.options.max_spurious > 0 && can_differ(hunter) && outsiders(hunter).is_empty();
     Traits {
         frees: frees || has_libraries(hunter),
         has_few_statements: sites.plain_accesses(FEW_STATEMENTS).is_some(),
         can_read_stale: wants_stale_reads(hunter) && sees_barriers,
-        can_vary_wake_ups: may_wake.then(|| sites.has_weak_atomics()),
+        can_vary_wake_ups: may_wake.then(|| sites.has_weak_atomics() && sees_barriers),
         can_enumerate: cannot_enumerate(hunter).is_none(),
     }
 }
@@ -59,9 +59,13 @@ pub(super) fn hidden_order(hunter: &Hunter<'_>) -> Vec<String> {
 
 /// What may be a barrier at any time, so that no run has stale reads.
 fn hidden_barriers(hunter: &Hunter<'_>) -> Vec<String> {
+    [hunter.phase.sites.hidden_barriers(), outsiders(hunter)].concat()
+}
+
+/// The other processes and the interpreter, beside which no wake-up is varied.
+fn outsiders(hunter: &Hunter<'_>) -> Vec<String> {
     let (stage, ended) = (&hunter.runner.stage, hunter.runner.baseline.run.records.ended.as_ref());
-    let mut places = hunter.phase.sites.hidden_barriers();
-    places.extend(ended.filter(|ended| ended.others).map(|_| "a child process".into()));
+    let mut places = Vec::from_iter(ended.filter(|ended| ended.others).map(|_| "a child process".into()));
     places.extend(stage.program.is_python().then(|| INTERPRETER.into()));
     places.extend(stage.has_client().then(|| "the client".into()));
     places

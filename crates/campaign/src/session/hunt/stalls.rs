@@ -28,14 +28,14 @@ fn with_examples(hunter: &Hunter<'_>, test: impl Fn(&Claim<Seen>) -> bool) -> Ve
 }
 
 /// The allowance for examining a stall with runs of this cost, if the usual one is `most`. Hundreds of a suite's tests may make the same
-/// assumption, so the runs of a step must fit into the test's share.
+/// assumption, so each of the two steps gets half of the test's share.
 fn allowance(hunter: &Hunter<'_>, cost: Cost, most: Allowance) -> Allowance {
     let Some(share) = hunter.runner.share else { return most };
-    let runs = [Allowance::of(share, cost), Allowance::usual(cost), most].map(Allowance::runs);
+    let runs = [Allowance::of(share / 2, cost), Allowance::usual(cost), most].map(Allowance::runs);
     Allowance::Limited(runs.into_iter().fold(u32::MAX, u32::min))
 }
 
-/// Examines the stalls that searches have shown for the first time. That belongs to their proof.
+/// Examines the stalls that searches have shown for the first time. The share pays for that, unless one is a bug.
 pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
     hunter.as_proof(|hunter| {
         loop {
@@ -53,6 +53,7 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             };
             let cost = first.counts.plain_cost();
             let mut runs = allowance(hunter, cost, hunter.settings.allowance(cost));
+            let price = cost * Cost::from(runs.runs());
             new.iter().try_for_each(|index| shorten(hunter, *index, runs))?;
             if new
                 .iter()
@@ -67,6 +68,9 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             hunter.go_on(false, "minimising")?;
             new.iter().for_each(|index| decide(hunter, *index));
             prove(hunter)?;
+            if !hunter.ledger.fails_test() {
+                hunter.purse.pay(price);
+            }
         }
     })
 }
@@ -231,7 +235,7 @@ fn shorten(hunter: &mut Hunter<'_>, index: usize, most: Allowance) -> Result<(),
         hunter.ledger.signs[index].decided = decided;
         return Ok(());
     }
-    let costs = examples.iter().map(|example| example.run.records.counts().plain_cost());
+    let costs = (examples.iter()).map(|example| example.run.records.cost(example.plan.mode.detects()));
     let runs = costs.fold(most, |most, cost| allowance(hunter, cost, most));
     let (stop, known_hash) = (runner.stopper(), known.as_ref().map(|proof| proof.hash()));
     let minimiser = Minimiser {

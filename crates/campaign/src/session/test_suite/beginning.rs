@@ -10,8 +10,8 @@ use deadheat_model::Verdict;
 use deadheat_planner::Effort;
 use std::time::Instant;
 
-/// A hunt that only proves what the `probe` has shown, if it has a finding. That is announced and stored at once.
-pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: Detection) -> Option<Hunt> {
+/// A hunt that only proves what the `probe` has shown, and the time of its first proof, if it has one. That is announced and stored at once.
+pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: Detection) -> Option<(Hunt, Instant)> {
     let options = Options {
         extent: Extent::Beginning,
         effort: Effort::Normal,
@@ -36,8 +36,9 @@ pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: D
         }),
     };
     // The whole first run meets the same error, and reports it.
-    let (mut hunt, _) = hunt_one(test.program.clone(), &options, common.collector, given).ok()?;
+    let (mut hunt, searched) = hunt_one(test.program.clone(), &options, common.collector, given).ok()?;
     common.collector.known(&hunt.report.findings);
     (hunt.report.notices, hunt.trouble, hunt.handed_on.sites) = Default::default();
-    (hunt.report.count(Verdict::Real) > 0).then_some(hunt)
+    let proven = searched.first_finding.map_or_else(Instant::now, |(proven, _)| proven);
+    (hunt.report.count(Verdict::Real) > 0).then_some((hunt, proven))
 }

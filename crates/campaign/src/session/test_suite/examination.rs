@@ -173,7 +173,6 @@ impl Examination {
         if let Some(early) = &self.hunt {
             self.result
                 .set_findings(ids(early, options, Verdict::Real..=Verdict::Harmful));
-            self.note_first_finding(begun.elapsed(), 1);
         }
         self.result.seconds += begun.elapsed().as_secs_f64();
     }
@@ -213,8 +212,13 @@ impl Examination {
         common: Common<'_>,
         continuation: Option<Continuation>,
     ) -> Result<FirstRun, HuntError> {
-        let first = FirstRun::of(test, options, common, continuation, &mut self.hunt);
-        self.result.runs += self.hunt.as_ref().map_or(0, |early| early.report.stats.runs);
+        let (begun, mut early) = (Instant::now(), None);
+        let first = FirstRun::of(test, options, common, continuation, &mut early);
+        if let Some((hunt, proven)) = early {
+            self.note_first_finding(proven - begun, 1);
+            self.result.runs += hunt.report.stats.runs;
+            self.hunt = Some(hunt);
+        }
         let first = first?;
         self.result.runs += first.runs;
         if first.failure.is_none() || first.passes_natively || test.relations.requires.is_empty() || !options.isolate {

@@ -22,7 +22,7 @@ use deadheat_wire::extension::Ending;
 use deadheat_wire::record::Module;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Lines that are kept of a failing test's output.
 const OUTPUT_LINES: usize = 12;
@@ -89,13 +89,13 @@ pub(super) struct Common<'a> {
 
 impl FirstRun {
     /// Runs a test once. Only the user's limit, the test's own timeout and the total budget stop it. `early` gets the hunt of
-    /// a long test's beginning, if that has a finding.
+    /// a long test's beginning and the time of its first proof, if it has one.
     pub fn of(
         test: &Test,
         options: &Options,
         common: Common<'_>,
         mut continuation: Option<Continuation>,
-        early: &mut Option<Hunt>,
+        early: &mut Option<(Hunt, Instant)>,
     ) -> Result<FirstRun, HuntError> {
         let timeout = test.timeout.filter(|_| options.limit.is_none());
         let limits = [

@@ -48,31 +48,33 @@ pub(super) fn checked(
     repeat: impl Fn() -> Result<Option<Run>, RunError>,
     repeat_in_place: impl Fn() -> Result<Option<Run>, RunError>,
 ) -> Result<Run, RunError> {
+    let is_strict = *SETTING == Setting::Check;
     let has_ended = |run: &Run| !matches!(run.end, End::Stopped(_));
     let is_first_failure = || run.end != End::Exit(0) && !has_failed.swap(true, Relaxed);
     let is_due = || match RUNS.fetch_add(1, Relaxed) + 1 {
-        number if *SETTING == Setting::Check => number <= 2 * FIRST || number.is_multiple_of(CHECKED_INTERVAL),
+        number if is_strict => number <= 2 * FIRST || number.is_multiple_of(CHECKED_INTERVAL),
         number => number % INTERVAL == FIRST,
     };
     if !has_ended(&run) || run.records.counts().switches > MAX_SWITCHES || !is_due() && !is_first_failure() {
         return Ok(run);
     }
     let repeat = || Ok::<_, RunError>(repeat()?.filter(has_ended));
-    let Some((difference, fresh)) = repeat()?.and_then(|fresh| Some((run.difference(&fresh)?, fresh))) else {
+    let Some((difference, fresh)) = repeat()?.and_then(|fresh| Some((run.difference(&fresh, is_strict)?, fresh)))
+    else {
         return Ok(run);
     };
     // A program that depends on its process id or on real time differs between fresh processes too.
     for _ in 0..CONFIRMATIONS {
-        if repeat()?.is_none_or(|again| again.difference(&fresh).is_some()) {
+        if repeat()?.is_none_or(|again| again.difference(&fresh, is_strict).is_some()) {
             return Ok(run);
         }
     }
-    if *SETTING == Setting::Check {
+    if is_strict {
         return Err(RunError::InPlace(difference.details));
     }
     // A bad reset recurs while its worker lives. Otherwise it cannot be told from a disturbance, such as a late packet, and is only counted.
     for _ in 0..CONFIRMATIONS {
-        if repeat_in_place()?.is_none_or(|again| again.difference(&fresh).is_some()) {
+        if repeat_in_place()?.is_none_or(|again| again.difference(&fresh, is_strict).is_some()) {
             let words = [&program.name].into_iter().chain(&program.args);
             DIFFERENCE.get_or_init(|| Difference {
                 command: Vec::from_iter(words.map(|word| word.to_string_lossy())).join(" "),

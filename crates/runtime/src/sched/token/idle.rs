@@ -144,7 +144,11 @@ impl Scheduler {
 
     /// The program creates its first thread.
     pub fn bound_from_here(&self) {
-        if let Some(start_up) = StartUp::of(&self.counts()).filter(|_| !self.others.get()) {
+        if let Some(mut start_up) = StartUp::of(&self.counts()).filter(|_| !self.others.get()) {
+            // Runs cannot share a socket, so each of them makes such a start-up again.
+            if crate::base::work::has_bound_socket() {
+                start_up.costs = [0; 2];
+            }
             self.start_up.set(start_up);
             crate::base::report::write(&deadheat_wire::record::Record::StartUp(start_up));
         }
