@@ -204,6 +204,17 @@ fn further_iterations_repeat_no_work_and_are_a_difference_when_checking_unless_m
 }
 
 #[test]
+fn a_race_at_another_address_repeats_no_work() {
+    let place = Place::new("in-place-garbage");
+    // The index stands for a value that the program has never written.
+    let racing = "static volatile long slots[2]; slots[-msync((void *)0x130060000000, 1, 1)]++;";
+    let source = ORDER.replace("    return 0;", &format!("{racing} return 0;"));
+    place.build("order", &source.replace("CHECK", "first").replace("ROUNDS", "2"));
+    let (status, printed) = place.run(&["hunt", "--", "./order"]);
+    assert!(status == 1 && !printed.contains("the work is repeated"), "{printed}");
+}
+
+#[test]
 fn a_program_that_lists_its_mappings_repeats_no_work() {
     let place = Place::new("in-place-maps");
     // Rust does this for a backtrace, and a worker has more mappings than a fresh process.

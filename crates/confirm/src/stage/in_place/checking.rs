@@ -63,6 +63,11 @@ pub(super) fn checked(
     else {
         return Ok(run);
     };
+    // After a race, a program may follow a pointer that it has never written. What lies there differs with the way of the run.
+    let has_conflict = |run: &Run| (run.records.granules.iter()).any(|flagged| !flagged.addresses.is_empty());
+    if !is_strict && has_conflict(&run) && has_conflict(&fresh) {
+        return Ok(fresh);
+    }
     // A program that depends on its process id or on real time differs between fresh processes too.
     for _ in 0..CONFIRMATIONS {
         if repeat()?.is_none_or(|again| again.difference(&fresh, is_strict).is_some()) {
