@@ -106,6 +106,8 @@ pub struct Stage {
     pub harness: Option<Harness>,
     options: StageOptions,
     limit_ms: AtomicU64,
+    /// The default schedule ends in a deadlock, so a native run that sleeps has probably met the same one.
+    pub(crate) expects_deadlock: AtomicBool,
     /// What the limit falls to when it has stopped a run.
     limit_after_stop_ms: AtomicU64,
     /// Runs are stopped at this moment, whatever their limit.
@@ -202,6 +204,7 @@ impl Stage {
             isolation,
             options,
             limit_ms: AtomicU64::new(limit.as_millis() as u64),
+            expects_deadlock: AtomicBool::new(false),
             limit_after_stop_ms: AtomicU64::new(u64::MAX),
             deadline: Mutex::default(),
             runs: AtomicU64::new(0),
@@ -468,7 +471,7 @@ impl Stage {
         };
         let [mut stdout, mut stderr] = place.outputs();
         // Whom a client talks to may well sleep until it does.
-        let sleep = (plan.is_none() && peer.is_none()).then(Sleep::default);
+        let sleep = (plan.is_none() && peer.is_none()).then(|| Sleep::new(self.expects_deadlock.load(Ordering::Relaxed)));
         let watched = self.watch(&mut child, begun, &mut peer, sleep, || {
             stdout.trim();
             stderr.trim();

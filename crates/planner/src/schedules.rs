@@ -4,12 +4,14 @@
 //! by turns. They pause most often at the edges that are still untested, and one run has no pauses.
 //! After that, every second run tests the edges that are left, and then
 //! single edges and pairs while runs are cheap. Pairs that get no run of their own share one.
-//! All others have ranked pauses again. No policy here depends on code addresses, since a failure is repeated in the plain bodies.
+//! The others have ranked pauses again, or are random walks once no test is left.
+//! No policy here depends on code addresses, since a failure is repeated in the plain bodies.
 
 use crate::ablation::Rule;
 use crate::effort::{MAX_RUNS, Settings};
 use crate::frontier::{Frontier, Test};
 use crate::item::{RunSummary, Scope};
+use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::extension::StallLimit;
@@ -27,6 +29,8 @@ const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
+/// Random schedules switch with these multiples of the requested probability in turn, in tenths.
+const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// The scheduling points for which the pauses of one schedule may wait, however short the first run was.
 const LONG_LAG: u64 = 1 << 16;
 /// The shortest wait of [`Schedule::with_long_waits`].
@@ -184,13 +188,13 @@ impl Schedule {
 pub struct Schedules {
     /// The edges seen so far.
     pub frontier: Frontier,
-    /// The scheduling points of the first run.
-    steps: u64,
+    policies: Policies,
     switch: u32,
     rng: Rng,
     /// Everything of a run's reversals that does not change.
     reversals: Reversals,
     made: u32,
+    random: u32,
     /// The runs with ranked pauses so far.
     ranked: u32,
     /// The pairs that get no run of their own have had their common one.
@@ -209,18 +213,22 @@ impl Schedules {
     /// For a program with this `first` run.
     pub fn new(settings: &Settings, first: &RunSummary) -> Schedules {
         let (seed, switch) = (settings.seed, settings.switch);
-        let steps = first.thread_steps.iter().sum::<u64>().max(1);
+        let policies = Policies::new(seed, switch, &first.thread_steps);
         Schedules {
             frontier: Frontier::default(),
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
                 frames: FRAMES[0],
-                patience: (steps, first.processes.iter().map(|(_, observed)| observed.yields).sum()),
+                patience: (
+                    policies.steps,
+                    first.processes.iter().map(|(_, observed)| observed.yields).sum(),
+                ),
                 ..Reversals::default()
             },
-            steps,
+            policies,
             made: 0,
+            random: 0,
             ranked: 0,
             has_packed_pairs: false,
             forgotten: 0,
@@ -276,7 +284,7 @@ impl Schedules {
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             made if made == OPENING + 1 && self.uses(Rule::LongLag) && self.uses(Rule::EdgeTests) => self.long_lag(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
-            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.ranked()),
+            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
         }
     }
 
@@ -310,19 +318,34 @@ impl Schedules {
     /// A schedule with the shortest time slice that gives a run no more than [`MAX_SWITCHES`].
     fn sliced(&mut self, base: Base, test: Test) -> Schedule {
         Schedule {
-            quantum: u32::try_from((self.steps / MAX_SWITCHES).max(MIN_PARALLEL_SLICE)).ok(),
+            quantum: u32::try_from((self.policies.steps / MAX_SWITCHES).max(MIN_PARALLEL_SLICE)).ok(),
             ..self.schedule(base, test)
         }
     }
 
+    /// A random schedule without pauses.
+    fn random(&mut self) -> Schedule {
+        let number = self.random;
+        self.random += 1;
+        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
+        let tenths = SWITCH_TENTHS[(number / 2) as usize % SWITCH_TENTHS.len()];
+        let base = match number % 4 {
+            1 if steps <= MAX_SWITCHES => Base::Surw {
+                seed,
+                counts: self.policies.counts.clone(),
+            },
+            3 if steps <= MAX_SWITCHES => Base::Pos { seed },
+            _ => self.walk(self.switch * tenths / 10),
+        };
+        self.schedule(base, Test::default())
+    }
+
     /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
     pub fn pausing_at(&mut self, sources: Vec<u64>, number: u32) -> Schedule {
-        let base = match number {
-            0 => Base::Fifo,
-            _ => Base::Random {
-                seed: self.rng.bits(),
-                switch: u64::from(self.switch / 8).min(1024 * MAX_SWITCHES / self.steps).max(1) as u32,
-            },
+        let base = if number == 0 {
+            Base::Fifo
+        } else {
+            self.walk(self.switch / 8)
         };
         let test = Test {
             sources,
@@ -377,6 +400,15 @@ impl Schedules {
         alone
             .or_else(|| frontier.test_pair().filter(|_| uses_pairs))
             .or_else(|| frontier.test_alone())
+    }
+
+    /// A random walk that switches with this probability, or less in a long run.
+    fn walk(&mut self, switch: u32) -> Base {
+        let most = (1024 * MAX_SWITCHES / self.policies.steps.max(1)).clamp(1, 1024) as u32;
+        Base::Random {
+            seed: self.rng.bits(),
+            switch: switch.clamp(1, most),
+        }
     }
 
     /// Takes in the run of a schedule. Returns the number of new edges.

@@ -11,6 +11,7 @@ use crate::stage::Executor;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use std::mem::replace;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// The run that checks a stuck one may have this many times its scheduling points.
@@ -68,6 +69,9 @@ impl FirstRuns {
         if stuck_after.is_some() && !has_ended {
             executor.set_limit(limit.min((limit / NATIVE_DIVISOR).max(LEAST_NATIVE)));
         }
+        // A program that is not known to end may be waiting for a signal from outside.
+        let is_deadlocked = must_end && runs.iter().all(|run| Outcome::of(run) == Outcome::Deadlock);
+        executor.expects_deadlock.store(is_deadlocked, Relaxed);
         let native = executor.run_natively();
         executor.set_limit(limit);
         let native = accepted_native_run(executor, native?, &runs)?;

@@ -10,29 +10,41 @@ use std::time::{Duration, Instant};
 
 /// How long nothing may have moved.
 const LONG: Duration = Duration::from_secs(3);
-/// Time between looks.
-const LOOKS: Duration = Duration::from_millis(500);
+/// The same if the program has deadlocked under control. The scheduler knows its timers, so none of them will send a signal.
+const SHORT: Duration = Duration::from_millis(150);
+/// The looks in that time.
+const LOOKS: u32 = 6;
 /// More threads are not looked at.
 const MOST: usize = 1024;
 
 /// What was seen of a program's threads.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Sleep {
+    patience: Duration,
     looked: Option<Instant>,
     /// Since when all waits are these.
     waits: Option<(Instant, String)>,
 }
 
 impl Sleep {
+    /// The watch over a run that has just begun.
+    pub(crate) fn new(expects_deadlock: bool) -> Sleep {
+        Sleep {
+            patience: if expects_deadlock { SHORT } else { LONG },
+            looked: None,
+            waits: None,
+        }
+    }
+
     /// Whether the process below this supervisor has been asleep for long.
     pub(crate) fn is_deep(&mut self, supervisor: u32) -> bool {
         let now = Instant::now();
-        if self.looked.is_some_and(|at| now - at < LOOKS) {
+        if self.looked.is_some_and(|at| now - at < self.patience / LOOKS) {
             return false;
         }
         self.looked = Some(now);
         match (waits(supervisor), &self.waits) {
-            (Some(waits), Some((since, known))) if waits == *known => now - *since > LONG,
+            (Some(waits), Some((since, known))) if waits == *known => now - *since > self.patience,
             (waits, _) => {
                 self.waits = waits.map(|waits| (now, waits));
                 false

@@ -74,7 +74,7 @@ static void *reader(void *unused) {
 int main(void) {
     pthread_t readers[4];
     for (int i = 0; i < 4; i++) pthread_create(&readers[i], 0, reader, 0);
-    for (int i = 0; i < 10; i++) sched_yield();
+    for (int i = 0; i < 3; i++) sched_yield();
     atomic_fetch_and(&lock, ~1);
     for (int i = 0; i < 4; i++) pthread_join(readers[i], 0);
 }

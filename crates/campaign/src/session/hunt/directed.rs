@@ -51,8 +51,11 @@ pub(super) fn rank(hunter: &mut Hunter<'_>, hand_offs: Option<Allowance>, has_wa
     let had_tries = |race: &Race| hunter.proofs.has_tried_library_pairs && library_may_order(hunter, &race.candidate);
     let (unordered, mut others): (Vec<_>, Vec<_>) = ranking.tried().partition(|index| race(index).candidate.precise);
     others.retain(|index| are_tries_free && race(index).is_of_first_run && !had_tries(race(index)));
+    // Nothing is known to order the pairs beside a prebuilt library, and no other run can show that they race.
+    let beside_library =
+        Vec::from_iter(others.extract_if(.., |index| library_may_order(hunter, &race(index).candidate)));
     others.truncate(hunter.runner.share.map_or(usize::MAX, |_| MAX_FREE_PAIRS));
-    ranking.urgent = unordered.into_iter().chain(others).collect();
+    ranking.urgent = [unordered, beside_library, others].into_iter().flatten().collect();
 
     for &index in &ranking.races {
         // The baseline runs may have come since the case was made.

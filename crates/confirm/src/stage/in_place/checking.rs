@@ -64,7 +64,10 @@ pub(super) fn checked(
         return Ok(run);
     };
     // After a race, a program may follow a pointer that it has never written. What lies there differs with the way of the run.
-    let has_conflict = |run: &Run| (run.records.granules.iter()).any(|flagged| !flagged.addresses.is_empty());
+    let has_conflict = |Run { records, .. }: &Run| {
+        let has_pair = !(records.pairs.is_empty() && records.meetings.is_empty() && records.unordered.is_empty());
+        has_pair || records.granules.iter().any(|flagged| !flagged.addresses.is_empty())
+    };
     if !is_strict && has_conflict(&run) && has_conflict(&fresh) {
         return Ok(fresh);
     }
