@@ -103,7 +103,10 @@ fn a_test_that_is_long_only_because_it_polls_gets_a_whole_search() {
         let program = place.build("polling", source);
         let suite = report(&place, &["test", program.to_str().unwrap()]).unwrap();
         let test = &suite["tests"][0];
-        let is_quiet = test["search"]["quiet_schedules"].as_u64().unwrap() >= 20;
-        assert!(is_quiet && test["findings"] == serde_json::json!([]), "{name}: {test}");
+        let is_searched = test["status"] == "clean" || test["schedules"].as_u64().unwrap() >= 300;
+        assert!(
+            is_searched && test["findings"] == serde_json::json!([]),
+            "{name}: {test}"
+        );
     }
 }
