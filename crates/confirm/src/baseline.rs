@@ -135,7 +135,7 @@ impl Baseline {
             _ => false,
         };
         if !is_status_of_its_own && !end.inconclusive() && otherwise(&runs) {
-            let again = fifo(executor, &kept, fifo_runs)?;
+            let again = fifo_while(executor, &kept, fifo_runs, as_native)?;
             // Runs that end now in one way, now in another, say nothing of it.
             if again.iter().all(as_native) && otherwise(&fifo(executor, &plan, fifo_runs)?) {
                 (plan, runs) = (kept, again);
@@ -332,6 +332,11 @@ fn is_closed(run: &Run) -> bool {
 
 /// The runs under `fifo`. What they do with freed blocks is ordinary.
 fn fifo(executor: Executor<'_>, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError> {
+    fifo_while(executor, plan, number, |_| true)
+}
+
+/// The same, up to the first run that is not `wanted`.
+fn fifo_while(executor: Executor<'_>, plan: &Plan, number: usize, wanted: impl Fn(&Run) -> bool) -> Result<Vec<Run>, RunError> {
     let mut runs = Vec::new();
     for _ in 0..number {
         let mut run = executor.run(plan)?;
@@ -339,9 +344,11 @@ fn fifo(executor: Executor<'_>, plan: &Plan, number: usize) -> Result<Vec<Run>, 
         executor.freed_uses.learn(&mut run.records);
         executor.ordinary_ends.learn(&mut run);
         executor.submit(plan, &run);
-        runs.push(run);
         // A run that does not end is not waited for again.
-        if executor.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
+        let outcome = Outcome::of(&run);
+        let is_last = outcome.inconclusive() || outcome == Outcome::Hang || !wanted(&run);
+        runs.push(run);
+        if is_last || executor.interrupted() {
             break;
         }
     }

@@ -113,6 +113,8 @@ pub struct Stage {
     /// Runs are stopped at this moment, whatever their limit.
     deadline: Mutex<Option<Instant>>,
     runs: AtomicU64,
+    /// The cost of all its runs.
+    pub total: Account,
     /// Uses of freed blocks that ordinary runs show.
     pub freed_uses: OrdinaryUses,
     /// Ends of child processes that ordinary runs show.
@@ -208,6 +210,7 @@ impl Stage {
             limit_after_stop_ms: AtomicU64::new(u64::MAX),
             deadline: Mutex::default(),
             runs: AtomicU64::new(0),
+            total: Account::default(),
             freed_uses: OrdinaryUses::default(),
             ordinary_ends: OrdinaryEnds::default(),
             expected: OnceLock::new(),

@@ -317,6 +317,15 @@ fn handlers_files_and_descriptors_begin_anew() {
         ),
         ("directory", ["", "n = access(\"data\", R_OK)", "chdir(\"/\")", ""]),
         (
+            "usual-policy",
+            [
+                "",
+                "n = pthread_setschedparam(pthread_self(), SCHED_OTHER, &(struct sched_param){0})",
+                "n += sched_getscheduler(0)",
+                "",
+            ],
+        ),
+        (
             "names",
             [
                 "",

@@ -1,4 +1,4 @@
-//! Shared libraries: races in them are found; what is of another version of deadheat is said to be, and not watched.
+//! Shared libraries: races in them are found; one of another version of deadheat is refused.
 
 use object::{Object, ObjectSection};
 use crate::programs::Place;
@@ -63,24 +63,16 @@ fn a_race_in_a_library_is_found_linked_or_loaded() {
 }
 
 #[test]
-fn a_library_of_another_version_is_named_and_counted() {
+fn a_library_of_another_version_is_refused_linked_or_loaded() {
     let place = place("old-library");
     age(&place.join("liblib.so"));
-    let (status, told) = place.run(&["hunt", "--runs", "3", "--", "./program"]);
-    let why = "1 of its 1 source files were compiled by another version of deadheat";
-    assert!(
-        status == 0 && told.contains("liblib.so are not detected") && told.contains(why),
-        "{told}"
-    );
-    assert!(told.contains("build it again"), "{told}");
-    // Loaded late; nothing is called unordered beside it, since it may synchronise unseen.
     place.build("loader", LOADER);
-    let (status, told) = place.run(&["hunt", "--runs", "3", "--store", "s", "--", "./loader"]);
-    assert!(
-        status == 1 && told.contains("global `own`") && told.contains(why),
-        "{told}"
-    );
-    assert!(!told.contains("global `counter`"), "{told}");
+    for program in ["./program", "./loader"] {
+        let (status, told) = place.run(&["hunt", "--", program]);
+        let why = "liblib.so: 1 of its 1 source files were compiled by another version of deadheat";
+        assert!(status == 3 && told.contains(why), "{told}");
+        assert!(told.contains("build it again"), "{told}");
+    }
 }
 
 #[test]

@@ -108,7 +108,7 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 23] = [
+        let terms: [(u64, [u64; 2]); 24] = [
             (1, [150_000, 200_000]),
             (self.processes, [1_500_000 + 25 * self.sites; 2]),
             (self.needs_restart.into(), [6_000_000 + 200 * self.sites; 2]),
@@ -129,7 +129,9 @@ impl Counts {
             // This estimates the checks of short ranges. Unoptimised code has many, and they stand for its other instructions.
             (work.slow_checks.min(work.range_bytes / 16), [0, 100]),
             (work.transfers, [2_000, 2_000]),
-            (work.read_bytes, [60, 60]),
+            (work.read_bytes, [8, 8]),
+            // A prebuilt library, such as one that compresses, does uncounted work on what is read.
+            (work.read_bytes * self.rare.libraries.min(1), [24, 24]),
             (self.rare.traps, [40_000, 40_000]),
             (self.rare.hooks, [150, 250]),
             (self.rare.libraries * (1 + 3 * self.processes), [80_000; 2]),

@@ -27,7 +27,10 @@ impl Search for CallEdges {
         if !context.others.has_made_all {
             let calls = self.frontier.coverage();
             progress.untested += calls.edges - calls.tested();
-            progress.edges.add(&calls);
+            let all = &mut progress.edges;
+            (all.edges, all.forced) = (all.edges + calls.edges, all.forced + calls.forced);
+            (all.reversed, all.occurrences) = (all.reversed + calls.reversed, all.occurrences + calls.occurrences);
+            all.occurrences_tested += calls.occurrences_tested;
         }
     }
 

@@ -5,11 +5,9 @@ use serde::{Deserialize, Serialize};
 /// Whose code an edge's stack is in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
-    /// It has a frame in the user's code.
-    User,
-    /// It is inside a dependency, the standard library or a test framework, or its code is unknown.
+    /// It is in the user's code, a dependency, the standard library or a test framework, or its code is unknown.
     #[default]
-    Library,
+    Program,
     /// It is inside the scheduler of an async runtime, or only starts or ends a runtime, a thread or a test.
     Runtime,
     /// It is a step of a reference count that decides nothing. A pause before the thread's next operation does the same, so it is no edge.

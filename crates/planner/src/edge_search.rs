@@ -39,15 +39,6 @@ impl EdgeCounts {
     pub fn tested(&self) -> u32 {
         self.reversed + self.forced
     }
-
-    /// Adds the edges of another frontier.
-    pub(crate) fn add(&mut self, other: &EdgeCounts) {
-        self.edges += other.edges;
-        self.reversed += other.reversed;
-        self.forced += other.forced;
-        self.occurrences += other.occurrences;
-        self.occurrences_tested += other.occurrences_tested;
-    }
 }
 
 /// See the module.
@@ -103,7 +94,7 @@ impl EdgeSearch {
         if search.observe(settings, &Schedule::first(), first) > 0 {
             search.quiet = 0;
         }
-        search.schedules.skip(if is_for_late_edges { OPENING } else { 1 });
+        search.schedules.made = if is_for_late_edges { OPENING } else { 1 };
         search
     }
 
@@ -202,7 +193,7 @@ impl EdgeSearch {
 
     /// Whether the fixed schedules have run.
     pub fn has_begun(&self) -> bool {
-        self.schedules.made() >= FIXED || self.stopped >= ATTEMPTS
+        self.schedules.made >= FIXED || self.stopped >= ATTEMPTS
     }
 
     /// Whether fixed schedules or first tests of edges are left.
@@ -255,30 +246,18 @@ impl EdgeSearch {
 
     /// The figures for the report, with the edges that were tested in the beginning.
     pub fn counts(&self) -> EdgeCounts {
-        let earlier = |wanted: bool| {
-            self.in_beginning
-                .values()
-                .filter(|is_reversed| **is_reversed == wanted)
-                .count()
-        };
-        let (reversed, forced) = (
-            earlier(true) as u32,
-            earlier(false) as u32 * u32::from(self.is_for_late_edges),
-        );
-        let mut total = EdgeCounts {
-            edges: reversed + forced + self.schedules.forgotten,
-            reversed,
-            forced,
-            in_runtime: self
-                .origins
-                .values()
-                .filter(|origin| **origin == Origin::Runtime)
-                .count() as u32,
+        let reversed = self.in_beginning.values().filter(|is_reversed| **is_reversed).count() as u32;
+        let forced = (self.in_beginning.len() as u32 - reversed) * u32::from(self.is_for_late_edges);
+        let in_runtime = self.origins.values().filter(|origin| **origin == Origin::Runtime);
+        let own = self.schedules.frontier.coverage();
+        EdgeCounts {
+            edges: own.edges + reversed + forced + self.schedules.forgotten,
+            reversed: own.reversed + reversed,
+            forced: own.forced + forced,
+            in_runtime: in_runtime.count() as u32,
             operations_skipped: self.operations_skipped,
-            ..EdgeCounts::default()
-        };
-        total.add(&self.schedules.frontier.coverage());
-        total
+            ..own
+        }
     }
 }
 
@@ -308,7 +287,7 @@ impl Search for EdgeSearch {
         if self.is_finished(settings) {
             return Vec::new();
         }
-        let (singles, made) = (self.singles(settings), self.schedules.made());
+        let (singles, made) = (self.singles(settings), self.schedules.made);
         let (is_cheap, allowance) = (self.unshared(settings, self.price.0).is_cheap(), context.allowance);
         // Hand-offs are listed once, unless their code is tested.
         let is_tested = self.is_for_late_edges
@@ -347,7 +326,7 @@ impl Search for EdgeSearch {
         let (Item::Detect { schedule, .. }, run) = (item, &result.run) else {
             return;
         };
-        if self.schedules.made() <= FIXED && matches!(run.end, RunEnd::Passed | RunEnd::Bounded) {
+        if self.schedules.made <= FIXED && matches!(run.end, RunEnd::Passed | RunEnd::Bounded) {
             let (detecting, plain) = (run.counts.detection_cost(), run.counts.plain_cost());
             self.price = (self.price.0.min(detecting), self.price.1.min(plain));
         }

@@ -256,11 +256,6 @@ impl Frontier {
         Test::ranked(self.untested().collect())
     }
 
-    /// Forgets all edges, because their locations are made differently from now on.
-    pub fn restart(&mut self) {
-        *self = Frontier::default();
-    }
-
     /// The test of the next edge that has had no run of its own.
     pub fn test_alone(&mut self) -> Option<Test> {
         let witness = self.packed.pop_front().or_else(|| self.spare.pop_front())?;

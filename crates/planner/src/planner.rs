@@ -185,10 +185,7 @@ impl Planner {
     }
 
     fn directed(&self) -> &Directed {
-        self.lanes
-            .iter()
-            .find_map(Lane::get)
-            .expect("every planner directs runs")
+        (self.lanes.iter().find_map(Lane::get)).expect("every planner directs runs")
     }
 
     fn directed_mut(&mut self) -> &mut Directed {

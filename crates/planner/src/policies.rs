@@ -40,14 +40,29 @@ impl Policies {
 
     /// Of the undirected run with this number.
     pub fn undirected(&self, number: u32) -> Policy {
+        let seed = self.seed_of(number);
+        // Every second SURW run orders only the operations on one of the busy objects, by turns.
+        let busy = self
+            .busy
+            .iter()
+            .cycle()
+            .nth(number as usize / 9)
+            .filter(|_| number % 9 == 4);
         match number % 9 {
-            0 => self.surw(number),
-            4 => self.surw_at_object(number, number / 9),
+            0 | 4 => Policy::Surw {
+                seed,
+                counts: busy.map_or(&self.counts, |busy| &busy.counts).clone(),
+                object: busy.map(|busy| busy.object),
+            },
             8 => self.stale(number),
             1 | 6 => self.overtaken(number),
-            2 => self.pos(number),
+            2 => Policy::Pos { seed },
             3 => self.random(number, self.switch),
-            5 => self.pct(number),
+            5 => Policy::Pct {
+                seed,
+                depth: DEPTH,
+                steps: self.steps,
+            },
             _ => self.random(number, EVEN),
         }
     }
@@ -67,46 +82,10 @@ impl Policies {
         Policy::Random { seed, switch }
     }
 
-    /// Probabilistic concurrency testing.
-    pub fn pct(&self, number: u32) -> Policy {
-        Policy::Pct {
-            seed: self.seed_of(number),
-            depth: DEPTH,
-            steps: self.steps,
-        }
-    }
-
-    /// Partial order sampling.
-    pub fn pos(&self, number: u32) -> Policy {
-        let seed = self.seed_of(number);
-        Policy::Pos { seed }
-    }
-
-    /// A walk weighted by the remaining work of each thread.
-    pub fn surw(&self, number: u32) -> Policy {
-        Policy::Surw {
-            seed: self.seed_of(number),
-            counts: self.counts.clone(),
-            object: None,
-        }
-    }
-
     /// Changes of words come late.
     pub fn stale(&self, number: u32) -> Policy {
         let seed = self.seed_of(number);
         Policy::Stale { seed }
-    }
-
-    /// The walk of the order of what is done to one of the objects that threads come to most often, by turns.
-    pub fn surw_at_object(&self, number: u32, turn: u32) -> Policy {
-        let Some(busy) = turn.checked_rem(self.busy.len() as u32).map(|n| &self.busy[n as usize]) else {
-            return self.surw(number);
-        };
-        Policy::Surw {
-            seed: self.seed_of(number),
-            counts: busy.counts.clone(),
-            object: Some(busy.object),
-        }
     }
 
     /// The seed of the first run.

@@ -11,7 +11,6 @@ use crate::ablation::Rule;
 use crate::effort::{MAX_RUNS, Settings};
 use crate::frontier::{Frontier, Test};
 use crate::item::{RunSummary, Scope};
-use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::extension::StallLimit;
@@ -29,8 +28,6 @@ const MIN_PARALLEL_SLICE: u64 = 256;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// Random schedules switch with these multiples of the requested probability in turn, in tenths.
-const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// The scheduling points for which the pauses of one schedule may wait, however short the first run was.
 const LONG_LAG: u64 = 1 << 16;
 /// The shortest wait of [`Schedule::with_long_waits`].
@@ -188,13 +185,14 @@ impl Schedule {
 pub struct Schedules {
     /// The edges seen so far.
     pub frontier: Frontier,
-    policies: Policies,
+    /// The scheduling points of the first run.
+    steps: u64,
     switch: u32,
     rng: Rng,
     /// Everything of a run's reversals that does not change.
     reversals: Reversals,
-    made: u32,
-    random: u32,
+    /// The number of schedules that were made or left out so far.
+    pub made: u32,
     /// The runs with ranked pauses so far.
     ranked: u32,
     /// The pairs that get no run of their own have had their common one.
@@ -212,23 +210,19 @@ pub struct Schedules {
 impl Schedules {
     /// For a program with this `first` run.
     pub fn new(settings: &Settings, first: &RunSummary) -> Schedules {
-        let (seed, switch) = (settings.seed, settings.switch);
-        let policies = Policies::new(seed, switch, &first.thread_steps);
+        let steps = first.steps();
+        let yields = first.processes.iter().map(|(_, observed)| observed.yields).sum();
         Schedules {
             frontier: Frontier::default(),
-            switch,
-            rng: Rng::new(seed),
+            switch: settings.switch,
+            rng: Rng::new(settings.seed),
             reversals: Reversals {
                 frames: FRAMES[0],
-                patience: (
-                    policies.steps,
-                    first.processes.iter().map(|(_, observed)| observed.yields).sum(),
-                ),
+                patience: (steps, yields),
                 ..Reversals::default()
             },
-            policies,
+            steps,
             made: 0,
-            random: 0,
             ranked: 0,
             has_packed_pairs: false,
             forgotten: 0,
@@ -245,16 +239,6 @@ impl Schedules {
     /// The schedules that may test a single edge, of which the effort allows this many.
     fn singles(&self, allowed: u32) -> u32 {
         if self.uses(Rule::SingleEdges) { allowed } else { 0 }
-    }
-
-    /// Leaves out this many schedules.
-    pub fn skip(&mut self, count: u32) {
-        self.made = count;
-    }
-
-    /// The number of schedules made so far.
-    pub fn made(&self) -> u32 {
-        self.made
     }
 
     /// Whether the edges are few enough to be told apart by all their frames.
@@ -284,7 +268,10 @@ impl Schedules {
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             made if made == OPENING + 1 && self.uses(Rule::LongLag) && self.uses(Rule::EdgeTests) => self.long_lag(),
             made if made < OPENING || made % 2 == 0 => self.ranked(),
-            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| self.random()),
+            _ => self.next_test(self.singles(singles)).unwrap_or_else(|| {
+                let walk = self.walk(self.switch);
+                self.schedule(walk, Test::default())
+            }),
         }
     }
 
@@ -318,26 +305,9 @@ impl Schedules {
     /// A schedule with the shortest time slice that gives a run no more than [`MAX_SWITCHES`].
     fn sliced(&mut self, base: Base, test: Test) -> Schedule {
         Schedule {
-            quantum: u32::try_from((self.policies.steps / MAX_SWITCHES).max(MIN_PARALLEL_SLICE)).ok(),
+            quantum: u32::try_from((self.steps / MAX_SWITCHES).max(MIN_PARALLEL_SLICE)).ok(),
             ..self.schedule(base, test)
         }
-    }
-
-    /// A random schedule without pauses.
-    fn random(&mut self) -> Schedule {
-        let number = self.random;
-        self.random += 1;
-        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
-        let tenths = SWITCH_TENTHS[(number / 2) as usize % SWITCH_TENTHS.len()];
-        let base = match number % 4 {
-            1 if steps <= MAX_SWITCHES => Base::Surw {
-                seed,
-                counts: self.policies.counts.clone(),
-            },
-            3 if steps <= MAX_SWITCHES => Base::Pos { seed },
-            _ => self.walk(self.switch * tenths / 10),
-        };
-        self.schedule(base, Test::default())
     }
 
     /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
@@ -357,7 +327,6 @@ impl Schedules {
     fn schedule(&mut self, base: Base, test: Test) -> Schedule {
         self.made += 1;
         Schedule {
-            base,
             reversals: Reversals {
                 seed: self.rng.bits(),
                 sources: test.sources.clone(),
@@ -365,12 +334,9 @@ impl Schedules {
                 ..self.reversals.clone()
             },
             test,
-            quantum: None,
-            has_long_waits: false,
-            skips_no_time: false,
             has_fork_edges: self.has_fork_edges,
             has_try_lock_edges: self.has_try_lock_edges,
-            is_at_calls: false,
+            ..Schedule::of(base)
         }
     }
 
@@ -404,7 +370,7 @@ impl Schedules {
 
     /// A random walk that switches with this probability, or less in a long run.
     fn walk(&mut self, switch: u32) -> Base {
-        let most = (1024 * MAX_SWITCHES / self.policies.steps.max(1)).clamp(1, 1024) as u32;
+        let most = (1024 * MAX_SWITCHES / self.steps).clamp(1, 1024) as u32;
         Base::Random {
             seed: self.rng.bits(),
             switch: switch.clamp(1, most),
@@ -430,7 +396,7 @@ impl Schedules {
         if let Some(frames) = coarser.filter(|_| edges > singles.clamp(MAX_RUNS / 2, MAX_RUNS) as usize) {
             self.reversals.frames = frames;
             self.forgotten = self.frontier.locations().count() as u32;
-            self.frontier.restart();
+            self.frontier = Frontier::default();
         }
         new
     }

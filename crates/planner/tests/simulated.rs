@@ -97,7 +97,7 @@ impl Program {
                 (
                     location,
                     EdgeClass {
-                        origin: Origin::User,
+                        origin: Origin::Program,
                         is_release: false,
                         has_changed: self.changed == Some(location),
                     },

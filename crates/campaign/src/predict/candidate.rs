@@ -245,11 +245,6 @@ impl Suspicion {
 }
 
 impl Candidate {
-    /// Whether one access holds a lock and the other none. Such a race often spoils a hand-off, whose data then gives many other pairs.
-    pub fn lacks_one_lock(&self) -> bool {
-        self.pair.first.held.is_empty() != self.pair.second.held.is_empty()
-    }
-
     /// Whether a prebuilt library frees the memory, and no run has left that unordered. Every statement that uses a block has such a
     /// pair, and no thread is postponed at the `free`, so these pairs share their tries.
     pub fn is_ordered_library_free(&self) -> bool {

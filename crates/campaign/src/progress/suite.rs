@@ -120,11 +120,11 @@ impl SuiteProgress {
         });
     }
 
-    /// Says how much CPU time the searches of these tests should take.
+    /// Says how much CPU time the suite should take, whose search has this many tests.
     pub fn expect(&self, tests: usize, time: Duration) {
         let (tests, seconds) = (count(tests as u64, "threaded test"), time.as_secs_f64().ceil());
         let line =
-            format!("deadheat: searching {tests} should take about {seconds} s of CPU time, not counting proofs\n");
+            format!("deadheat: searching {tests}; the suite should take about {seconds} s of CPU time, plus proofs\n");
         if self.may_log {
             // A closed pipe must not end the suite.
             self.suspend(|| drop(std::io::stderr().write_all(line.as_bytes())));

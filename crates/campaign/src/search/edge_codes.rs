@@ -79,9 +79,9 @@ fn origin(frames: &[Frame]) -> Origin {
     match () {
         () if roles::is_neutral(frames) => Origin::Neutral,
         () if is_scaffolding(frames) => Origin::Runtime,
-        () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::User,
+        () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::Program,
         () if frames.iter().any(is_runtime) => Origin::Runtime,
-        () => Origin::Library,
+        () => Origin::Program,
     }
 }
 
@@ -165,18 +165,18 @@ mod tests {
         let origin = |files: &[&str]| of(&Vec::from_iter(files.iter().map(|file| ("f", *file))));
         let (send, harness, own) = (rust("std/src/sync/mpsc.rs"), rust("test/src/lib.rs"), "/p/src/lib.rs");
         assert_eq!(origin(&[&send, &harness, own]), Origin::Runtime);
-        assert_eq!(origin(&[&send, own, &harness]), Origin::User);
+        assert_eq!(origin(&[&send, own, &harness]), Origin::Program);
         let pool = tokio("runtime/blocking/pool.rs");
         assert_eq!(origin(&[&pool, &tokio("runtime/builder.rs"), own]), Origin::Runtime);
-        assert_eq!(origin(&[&pool, &tokio("task/blocking.rs"), own]), Origin::User);
+        assert_eq!(origin(&[&pool, &tokio("task/blocking.rs"), own]), Origin::Program);
     }
 
     #[test]
     fn only_the_scheduler_of_an_async_runtime_counts_as_runtime() {
         let origin = |file: &str| of(&[("f", &format!("/h/.cargo/registry/src/index/{file}"))]);
         assert_eq!(origin("tokio-1.40.0/src/runtime/park.rs"), Origin::Runtime);
-        assert_eq!(origin("tokio-1.40.0/src/sync/mutex.rs"), Origin::Library);
-        assert_eq!(origin("tokio-util-0.7.1/src/lib.rs"), Origin::Library);
-        assert_eq!(of(&[LOCK]), Origin::Library);
+        assert_eq!(origin("tokio-1.40.0/src/sync/mutex.rs"), Origin::Program);
+        assert_eq!(origin("tokio-util-0.7.1/src/lib.rs"), Origin::Program);
+        assert_eq!(of(&[LOCK]), Origin::Program);
     }
 }

@@ -3,7 +3,7 @@
 //! The first run assumes that the program ends, so that a stuck one is not left to the time limit. If it is stuck, the
 //! assumption is checked: by a longer run without it, then by the native run.
 
-use super::{fifo, ready};
+use super::{fifo, fifo_while, ready};
 use crate::outcome::Outcome;
 use crate::outcome::stall::{TOLERATED_NS, is_stalled_failure};
 use crate::run::{Run, RunError, plans};
@@ -52,11 +52,9 @@ impl FirstRuns {
             let steps = steps.saturating_mul(LONGER).max(MOST_STEPS);
             let longer = plans::baseline().with_ending(Ending::Bounded { steps });
             // A run that reaches the bound is long, and one is enough to show that a test is stuck.
-            let is_enough = |run: &Run| must_end && run.records.reached_bound() || Outcome::of(run).inconclusive();
-            let mut made = fifo(executor, &longer, 1)?;
-            if !made.iter().all(is_enough) {
-                made.extend(fifo(executor, &longer, count - 1)?);
-            }
+            let made = fifo_while(executor, &longer, count, |run| {
+                !(must_end && run.records.reached_bound())
+            })?;
             stuck = Some((replace(&mut plan, longer), replace(&mut runs, made)));
         }
         if let Some(limited) = without_stall(executor, &plan, &runs)? {
@@ -66,7 +64,7 @@ impl FirstRuns {
         let is_cut = |run: &Run| run.records.reached_bound();
         let has_ended = runs.iter().any(|run| !is_cut(run) && !Outcome::of(run).inconclusive());
         let limit = executor.limit();
-        if stuck_after.is_some() && !has_ended {
+        if stuck_after.is_some() && !has_ended || runs.iter().all(|run| Outcome::of(run) == Outcome::Hang) {
             executor.set_limit(limit.min((limit / NATIVE_DIVISOR).max(LEAST_NATIVE)));
         }
         // A program that is not known to end may be waiting for a signal from outside.

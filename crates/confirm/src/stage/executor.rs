@@ -121,7 +121,9 @@ impl<'a> Executor<'a> {
             Err(RunError::Cut(run)) => &run.records,
             Err(_) => return run,
         };
-        self.charge(RUN_OVERHEAD + records.cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100);
+        let cost = RUN_OVERHEAD + records.cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100;
+        self.charge(cost);
+        self.total.charge(cost);
         run
     }
 

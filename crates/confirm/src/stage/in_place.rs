@@ -74,8 +74,7 @@ impl Stage {
             true => self.by_checkpoint(plan, None),
             false => self.by_server(plan),
         };
-        let has_failed = &self.serving.in_place.has_failed;
-        run.map(|run| checking::checked(run, &self.program, has_failed, repeat, in_place))
+        run.map(|run| checking::checked(run, &self.program, &self.serving.in_place, repeat, in_place))
             .transpose()
     }
 

@@ -16,6 +16,7 @@ use crate::verdict::judge::Judge;
 use crate::verdict::proof::{Proof, repeat};
 use crate::verdict::weak::choices;
 use deadheat_model::{Evidence, Harm, HarmKind};
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Targets};
 use deadheat_wire::record::EndKind;
 
@@ -144,7 +145,12 @@ impl Judge<'_> {
     /// The plan of a run without detection that has the schedule of this one.
     fn plain_plan(&self, plan: &Plan, run: &Run) -> Plan {
         let schedule = recorded_schedule(plan, &run.records);
-        self.rules.plan.scheduled(plain_mode(), schedule)
+        let plain = self.rules.plan.scheduled(plain_mode(), schedule);
+        // The bound of a test that polls is lower than the usual one.
+        match plan.extension.ending {
+            ending @ Ending::Measured { .. } => plain.with_ending(ending),
+            _ => plain,
+        }
     }
 
     /// Proves a use of a freed block under the schedule of a detection run, in a run that has the quarantine.

@@ -145,6 +145,11 @@ impl Layer {
                     let is_own = id == 0 || id == running.id || self.fibers.exists(id);
                     is_own.then(|| pass(number, [0, b, c, 0, 0, 0]))?
                 }
+                // Thread pools often set the policy that their threads have already.
+                (SYS_sched_setscheduler, id) if b as i32 == SCHED_OTHER && c != 0 && *(c as *const i32) == 0 => {
+                    let is_own = id == 0 || id == running.id || self.fibers.exists(id);
+                    (is_own && pass(SYS_sched_getscheduler, [0; 6]) == SCHED_OTHER as isize).then_some(0)?
+                }
                 _ => return None,
             }
         })

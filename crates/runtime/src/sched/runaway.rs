@@ -13,8 +13,8 @@ use deadheat_model::ThreadId;
 use deadheat_wire::extension::Ending;
 
 /// The loop must have this many times the scheduling points of a baseline run, and [`LEAST_OPERATIONS`].
-const BASELINE_RUNS: u64 = 100;
-const LEAST_OPERATIONS: u64 = 1 << 17;
+const BASELINE_RUNS: u64 = 50;
+const LEAST_OPERATIONS: u64 = 1 << 16;
 /// A thread that can run has not starved if it has had this many scheduling points.
 const FAIR_POINTS: u64 = 1 << 10;
 

@@ -1,15 +1,13 @@
-//! Modules whose compiled code is of another version: they are not watched, and said to be not.
+//! Refuses modules whose compiled code is of another version. A run that left one unwatched would pass its races.
 //!
 //! Each translation unit carries the version of its layouts, and so does the table of each linked module. A module with
 //! one of another version cannot be used in part, since its descriptors are rows of one table.
 
 use super::ModuleTables;
-use crate::base::report;
 use crate::os::ending::refuse;
 use alloc::format;
 use alloc::string::String;
 use deadheat_wire::object::{UNIT_SIZE, VERSION};
-use deadheat_wire::record::{Notice, Record};
 
 /// What is wrong with a module's version, in words; none if it can be watched.
 pub fn objection(tables: &ModuleTables) -> Option<String> {
@@ -38,16 +36,8 @@ pub fn objection(tables: &ModuleTables) -> Option<String> {
     ))
 }
 
-/// Says that a module is not watched; ends the run if it is the executable. `at` lies in it.
-pub fn object_to(at: u64, objection: &str) {
+/// Ends the run because of the module that contains the address `at`.
+pub fn object_to(at: u64, objection: &str) -> ! {
     let (path, _) = crate::memory::module_of(at);
-    if path == crate::memory::executable() {
-        refuse(&format!("{path}: {objection}: build it again, all of it"));
-    }
-    report::write(&Record::Notice(Notice::Unwatched {
-        library: path.clone(),
-        why: format!("{objection}; build it again, all of it"),
-    }));
-    // What it does may synchronise unseen.
-    crate::direct::unordered::stop(&path);
+    refuse(&format!("{path}: {objection}: build it again, all of it"))
 }

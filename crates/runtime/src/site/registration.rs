@@ -34,7 +34,7 @@ pub fn register_executable() {
 
 fn register(tables: &ModuleTables) {
     if let Some(objection) = layout_version::objection(tables) {
-        return layout_version::object_to(tables as *const ModuleTables as u64, &objection);
+        layout_version::object_to(tables as *const ModuleTables as u64, &objection);
     }
     let registry = &*REGISTRY;
     if registry

@@ -13,6 +13,7 @@ mod repeat;
 mod report;
 mod rewrite;
 mod score;
+mod single;
 mod source;
 mod speed;
 mod suite;
@@ -41,7 +42,7 @@ struct Arguments {
     #[command(subcommand)]
     step: Option<Step>,
     /// The half to score. The check half is scored only for figures that are published
-    #[arg(long, default_value = "tuning")]
+    #[arg(long, global = true, default_value = "tuning")]
     half: Half,
     /// The efforts to score
     #[arg(long, value_delimiter = ',', default_value = "quick,default,thorough")]
@@ -70,6 +71,8 @@ enum Step {
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
+    /// Hunt each bug by itself with `deadheat hunt`, and count those that it proves
+    Hunt,
     /// Build the projects without instrumentation, and run each unmutated test once
     Try,
     /// Examine new tests and mutants, and add the bugs among them to the labels
@@ -109,6 +112,10 @@ fn execute(mut arguments: Arguments) -> Result<()> {
             let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
             print!("{}", ablation::report(&selection, &rules, seed)?);
         }
+        Some(Step::Hunt) => {
+            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
+            print!("{}", single::report(&selection, &places)?);
+        }
         Some(Step::Try) => Workspace::open_all(&projects, &places, &[Build::Native])?
             .iter()
             .try_for_each(try_tests)?,
@@ -132,11 +139,11 @@ fn execute(mut arguments: Arguments) -> Result<()> {
 }
 
 impl Arguments {
-    /// Scores and ablations use the projects of one half, and the other steps those of both.
+    /// Scores, hunts and ablations use the projects of one half, and the other steps those of both.
     fn selected_projects(&self) -> Result<Vec<Project>> {
         let mut projects = project::load_all()?;
         match self.step {
-            None => projects.retain(|project| project.half == self.half),
+            None | Some(Step::Hunt) => projects.retain(|project| project.half == self.half),
             Some(Step::Ablation { .. }) => projects.retain(|project| project.half == Half::Tuning),
             Some(_) => {}
         }

@@ -175,7 +175,7 @@ pub(super) fn decide_races(hunter: &mut Hunter<'_>, coverage: &Coverage) {
         if coverage.progress.has_tested_all && candidate.is_ordered && case.shown.is_none() {
             case.settled = Some(Settled::HandOff);
         }
-        if hunter.ranking.is_shared(index) && describe::verdict(case) <= earlier.verdict(candidate) {
+        if hunter.ranking.shared.contains(&index) && describe::verdict(case) <= earlier.verdict(candidate) {
             claim.decided = Some(State::Excused(Excuse::OtherInput));
         }
     }

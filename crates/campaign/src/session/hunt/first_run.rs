@@ -128,6 +128,7 @@ fn try_to_detect(hunter: &mut Hunter<'_>, scope: Scope, given: Option<Detection>
             // The failure may rest on a wrong assumption about the program's end.
             entries.sightings.retain(|sighting| sighting.sign.end().is_none());
             hunter.runner.log.append(entries);
+            hunter.first.summary = summary::of(first);
             return Ok(false);
         }
         hunter.first.has_passed = !outcome.inconclusive();

@@ -69,7 +69,8 @@ pub(super) struct Ranking {
     pub causes: usize,
     /// The races whose first tries are an attempt at a proof.
     pub urgent: HashSet<usize>,
-    shared: HashSet<usize>,
+    /// The races that hunts with other inputs have tried.
+    pub shared: HashSet<usize>,
     /// The number of each race's object.
     objects: HashMap<usize, usize>,
     race_turns: Turns,
@@ -90,14 +91,8 @@ impl Ranking {
         let shared = HashSet::from_iter(races.iter().copied().filter(|index| earlier.has(candidate(*index))));
         races.sort_by_key(|index| {
             let own = candidate(*index);
-            (
-                shared.contains(index),
-                !own.precise,
-                own.is_ordered,
-                !own.lacks_one_lock(),
-                &own.first,
-                &own.second,
-            )
+            let strength = (!own.precise, own.is_ordered);
+            (shared.contains(index), strength, &own.first, &own.second)
         });
         let candidates = Vec::from_iter(races.iter().copied().map(candidate));
         let (own, of_others) = candidates.split_at(races.len() - shared.len());
@@ -146,11 +141,6 @@ impl Ranking {
     /// The races that get tries, in the order of their turns.
     pub fn tried(&self) -> impl Iterator<Item = usize> {
         self.race_turns.all()
-    }
-
-    /// Whether hunts with other inputs have tried a race.
-    pub fn is_shared(&self, race: usize) -> bool {
-        self.shared.contains(&race)
     }
 
     pub fn have_same_object(&self, a: usize, b: usize) -> bool {
@@ -213,7 +203,7 @@ impl Ranking {
             },
             Group::Races(members) => OpenGroup {
                 is_urgent: members.iter().any(|index| self.urgent.contains(index)),
-                is_shared: self.is_shared(members[0]),
+                is_shared: self.shared.contains(&members[0]),
                 is_unordered: members.iter().any(|index| race(index).candidate.precise),
                 is_leading: leading.contains(&members[0]),
                 ..of(members.iter().map(|index| &race(index).case).collect())

@@ -44,6 +44,7 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             if new.is_empty() || hunter.runner.endless.is_some() {
                 return Ok(());
             }
+            let before = hunter.runner.stage.total.spent();
             baseline_runs::ensure(hunter, false)?;
             hunter.go_on(false, "minimising")?;
             // A failure in the beginning of a long run is sought there.
@@ -53,7 +54,6 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             };
             let cost = first.counts.plain_cost();
             let mut runs = allowance(hunter, cost, hunter.settings.allowance(cost));
-            let price = cost * Cost::from(runs.runs());
             new.iter().try_for_each(|index| shorten(hunter, *index, runs))?;
             if new
                 .iter()
@@ -69,7 +69,7 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
             new.iter().for_each(|index| decide(hunter, *index));
             prove(hunter)?;
             if !hunter.ledger.fails_test() {
-                hunter.purse.pay(price);
+                hunter.purse.pay(hunter.runner.stage.total.spent() - before);
             }
         }
     })

@@ -68,7 +68,7 @@ pub(super) struct FirstRun {
     pub modules: Vec<Module>,
     /// Those, and the other files with code.
     loaded: Vec<PathBuf>,
-    /// The run itself, if the test's hunt can build on it.
+    /// The run itself, unless the test's hunt must make it again.
     pub detection: Option<Detection>,
     /// The test's entry in the cache; none at the quick effort.
     pub continuation: Option<Continuation>,
@@ -131,7 +131,6 @@ impl FirstRun {
         }
         require_sites(&stage, &detection.first)?;
         let mut run = detection.first.clone();
-        let detection = is_usable(&run).then_some(detection);
         // The child of a death test dies on purpose.
         stage.ordinary_ends.learn(&mut run);
         if !is_usable(&run) {
@@ -167,7 +166,7 @@ impl FirstRun {
             loaded: (run.records.modules.iter().map(|module| PathBuf::from(&module.path)))
                 .chain(stage.usage().into_iter().flat_map(|usage| usage.loaded))
                 .collect(),
-            detection,
+            detection: Some(detection),
             continuation,
             footprint: None,
             summary: PreviousRun::of(&run, &stage, test.has_harness_thread.into()),
@@ -247,7 +246,8 @@ impl FirstRun {
 
     /// Whether it showed something that further runs must examine.
     pub fn is_suspicious(&self) -> bool {
-        self.failure.is_some() || self.detection.as_ref().is_none_or(Detection::has_flags)
+        let has_sign = |detection: &Detection| detection.has_flags() || !is_usable(&detection.first);
+        self.failure.is_some() || self.detection.as_ref().is_none_or(has_sign)
     }
 
     /// The share of an earlier search that has findings and still holds. To repeat that search belongs to their proof.

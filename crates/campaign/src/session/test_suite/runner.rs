@@ -199,9 +199,9 @@ impl<'a> Runner<'a> {
             return None;
         }
         let so_far = Duration::from_secs_f64(self.examinations.iter().map(|test| lock(test).result.seconds).sum());
-        let searches = expectation::of_searches(tests, pool);
-        self.progress.expect(tests.len(), searches);
-        Some(so_far + searches)
+        let expected = so_far + expectation::of_searches(tests, pool);
+        self.progress.expect(tests.len(), expected);
+        Some(expected)
     }
 
     fn run(&self, pass: Pass, wanted: &[usize]) {

@@ -1,10 +1,10 @@
 //! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
 
-use super::state::{SETTING, Setting};
+use super::state::{Experience, SETTING, Setting};
 use crate::run::program::Program;
 use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The first run in place that is repeated, and the distance of later ones.
 const FIRST: u64 = 16;
@@ -40,17 +40,17 @@ pub fn take_isolated_differences() -> u64 {
 }
 
 /// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
-/// `has_failed` says whether an earlier run of its stage has failed. The first that does is always repeated.
+/// The first run of a stage that fails is always repeated.
 pub(super) fn checked(
     run: Run,
     program: &Program,
-    has_failed: &AtomicBool,
+    so_far: &Experience,
     repeat: impl Fn() -> Result<Option<Run>, RunError>,
     repeat_in_place: impl Fn() -> Result<Option<Run>, RunError>,
 ) -> Result<Run, RunError> {
     let is_strict = *SETTING == Setting::Check;
     let has_ended = |run: &Run| !matches!(run.end, End::Stopped(_));
-    let is_first_failure = || run.end != End::Exit(0) && !has_failed.swap(true, Relaxed);
+    let is_first_failure = || run.end != End::Exit(0) && !so_far.has_failed.swap(true, Relaxed);
     let is_due = || match RUNS.fetch_add(1, Relaxed) + 1 {
         number if is_strict => number <= 2 * FIRST || number.is_multiple_of(CHECKED_INTERVAL),
         number => number % INTERVAL == FIRST,
@@ -63,14 +63,6 @@ pub(super) fn checked(
     else {
         return Ok(run);
     };
-    // After a race, a program may follow a pointer that it has never written. What lies there differs with the way of the run.
-    let has_conflict = |Run { records, .. }: &Run| {
-        let has_pair = !(records.pairs.is_empty() && records.meetings.is_empty() && records.unordered.is_empty());
-        has_pair || records.granules.iter().any(|flagged| !flagged.addresses.is_empty())
-    };
-    if !is_strict && has_conflict(&run) && has_conflict(&fresh) {
-        return Ok(fresh);
-    }
     // A program that depends on its process id or on real time differs between fresh processes too.
     for _ in 0..CONFIRMATIONS {
         if repeat()?.is_none_or(|again| again.difference(&fresh, is_strict).is_some()) {
@@ -79,6 +71,16 @@ pub(super) fn checked(
     }
     if is_strict {
         return Err(RunError::InPlace(difference.details));
+    }
+    // After a race, a program may follow a pointer that it has never written, and what lies there differs with the way of the run.
+    // That says nothing about other programs, so only this one gets no further run in place.
+    let has_conflict = |Run { records, .. }: &Run| {
+        let has_pair = !(records.pairs.is_empty() && records.meetings.is_empty() && records.unordered.is_empty());
+        has_pair || records.granules.iter().any(|flagged| !flagged.addresses.is_empty())
+    };
+    if has_conflict(&run) && has_conflict(&fresh) {
+        so_far.is_off.store(true, Relaxed);
+        return Ok(fresh);
     }
     // A bad reset recurs while its worker lives. Otherwise it cannot be told from a disturbance, such as a late packet, and is only counted.
     for _ in 0..CONFIRMATIONS {

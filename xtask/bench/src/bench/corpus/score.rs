@@ -20,7 +20,7 @@ const SAMPLED_BUGS_PER_TEST: usize = 5;
 pub struct Entry<'a, Label> {
     pub project: &'a Project,
     pub label: Label,
-    launch: Launch,
+    pub launch: Launch,
 }
 
 /// The bugs that are scored, and the unmutated tests beside them.

@@ -1,0 +1,41 @@
+//! Hunts each bug by itself with `deadheat hunt`, which has no price.
+
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result};
+use deadheat_planner::ablation::FIRST_PROOF_VARIABLE;
+use rayon::prelude::*;
+
+use super::build::{Launch, Places};
+use super::project::Language;
+use super::score::Selection;
+use crate::layout::part;
+
+/// The number of bugs that such a hunt proves, for each language. It names no miss, so it suits both halves.
+pub fn report(selection: &Selection<'_>, places: &Places) -> Result<String> {
+    let bugs = selection.bugs.par_iter().with_max_len(1);
+    let hunts = bugs.map(|bug| Ok((bug.project.language, has_finding(places, &bug.launch)?)));
+    let results: Vec<(Language, bool)> = hunts.collect::<Result<_>>()?;
+    let line = |language: Language| {
+        let own = results.iter().filter(|(of, _)| *of == language);
+        let (found, all) = (own.clone().filter(|(_, is_found)| *is_found).count(), own.count());
+        format!("{language:?}: `deadheat hunt` proves {found} of {all} bugs.\n")
+    };
+    Ok([Language::C, Language::Cxx, Language::Rust].map(line).concat())
+}
+
+/// Only tests without a finding have mutants, so any finding is the mutant's.
+fn has_finding(places: &Places, test: &Launch) -> Result<bool> {
+    let directory = tempfile::tempdir_in(&places.cache)?;
+    let mut command = Command::new(places.dist.join(part::TOOL));
+    command.args(["hunt", "--jobs=1", "--fail-fast", "--no-config", "--store=store", "--"]);
+    command.args(&test.command).current_dir(&directory);
+    command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin");
+    command.envs(&test.environment).env(FIRST_PROOF_VARIABLE, "1");
+    let status = command
+        .stdin(Stdio::null())
+        .output()
+        .context("deadheat cannot be started")?
+        .status;
+    Ok(status.code() == Some(1))
+}
