@@ -320,7 +320,7 @@ fn handlers_files_and_descriptors_begin_anew() {
             "usual-policy",
             [
                 "",
-                "n = pthread_setschedparam(pthread_self(), SCHED_OTHER, &(struct sched_param){0})",
+                "n = pthread_setschedparam(pthread_self(), 0, &(struct sched_param){0})",
                 "n += sched_getscheduler(0)",
                 "",
             ],

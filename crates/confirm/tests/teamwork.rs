@@ -3,7 +3,7 @@
 //! Needs an installation in `dist` (`cargo xtask build`).
 
 use crate::repeated_loads::build;
-use deadheat_confirm::{Outcome, Run, Stage};
+use deadheat_confirm::{Baseline, Outcome, Run, Stage};
 use deadheat_model::search::{FULL_STACK, Reversals};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Base, Mode, Plan, Policy, Search};
@@ -96,4 +96,14 @@ fn a_thread_that_is_paused_after_its_loop_does_not_idle() {
     let paused = run(&stage, reversals, 4 * ROUNDS);
     assert_eq!(Outcome::of(&paused), Outcome::Exit(0));
     assert!(paused.records.counts().steps > 2 * first.records.counts().steps);
+}
+
+#[test]
+fn the_baseline_runs_wait_for_a_hang_only_once() {
+    let directory = tempfile::tempdir().unwrap();
+    // The native run never ends, and gets a quarter of the limit.
+    let stage = team(&directory, "if (me) return 0; while (!task) sched_yield();");
+    stage.set_limit(std::time::Duration::from_secs(20));
+    let baseline = Baseline::take(stage.executor(), 3, true).unwrap();
+    assert_eq!(baseline.fifo, [Outcome::Hang]);
 }

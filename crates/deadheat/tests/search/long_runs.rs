@@ -224,15 +224,3 @@ int main(void) {
     let (_, text) = place.run(&["test", "--effort=quick", "./slow"]);
     assert!(text.contains("1 test: 1 clean\nnothing real found; 1 run,"), "{text}");
 }
-
-#[test]
-fn the_baseline_runs_do_not_wait_for_one_hang_again_and_again() {
-    let source = "#include <pthread.h>\n#include <sched.h>\nstatic _Atomic int is_ready;\n\
-        static void *wait(void *none) { while (!is_ready) sched_yield(); return none; }\n\
-        int main(void) { pthread_t thread; pthread_create(&thread, 0, wait, 0); pthread_join(thread, 0); }\n";
-    let place = Place::new("search-always-hangs");
-    place.build("hangs", source);
-    let suite = report(&place, &["test", "--effort=quick", "--timeout=20s", "./hangs"]).unwrap();
-    assert_eq!(suite["findings"][0]["kind"], "hang", "{suite}");
-    assert!(suite["tests"][0]["runs"].as_u64().unwrap() <= 10, "{suite}");
-}
