@@ -42,12 +42,8 @@ impl Policies {
     pub fn undirected(&self, number: u32) -> Policy {
         let seed = self.seed_of(number);
         // Every second SURW run orders only the operations on one of the busy objects, by turns.
-        let busy = self
-            .busy
-            .iter()
-            .cycle()
-            .nth(number as usize / 9)
-            .filter(|_| number % 9 == 4);
+        let turn = (number as usize / 9).checked_rem(self.busy.len());
+        let busy = turn.filter(|_| number % 9 == 4).map(|turn| &self.busy[turn]);
         match number % 9 {
             0 | 4 => Policy::Surw {
                 seed,
