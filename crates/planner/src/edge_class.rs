@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Whose code an edge's stack is in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
-    /// It is in the user's code, a dependency, the standard library or a test framework, or its code is unknown.
+    /// The edge is in the user's code, a dependency, the standard library or a test framework, or its code is unknown.
     #[default]
     Program,
     /// It is inside the scheduler of an async runtime, or only starts or ends a runtime, a thread or a test.

@@ -17,8 +17,8 @@
 
 use deadheat_model::{MemoryOrder, SiteKind};
 
-/// Version of these layouts, and of all that compiled code and the runtime expect of each other. Each unit row and each
-/// linked module's table carries it; code of another version is refused, and the user is told to build it again.
+/// The version of the interface between compiled code and the runtime. Every translation unit and every linked module records it.
+/// A hunt refuses code with another version, and tells the user to rebuild it.
 pub const VERSION: u32 = 7;
 
 /// Name of the section of site descriptors.

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 /// How long nothing may have moved.
 const LONG: Duration = Duration::from_secs(3);
-/// The same if the program has deadlocked under control. The scheduler knows its timers, so none of them will send a signal.
+/// How long a native run may sleep if the program has deadlocked under the scheduler, which has seen no timer that could wake it.
 const SHORT: Duration = Duration::from_millis(150);
-/// The looks in that time.
+/// How often the threads are inspected during either of these times.
 const LOOKS: u32 = 6;
 /// More threads are not looked at.
 const MOST: usize = 1024;
