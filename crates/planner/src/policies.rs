@@ -21,7 +21,7 @@ pub struct Policies {
     pub steps: u64,
     /// The same of each thread.
     pub counts: Vec<u64>,
-    /// Objects of synchronisation that threads come to most often, once a run told.
+    /// The synchronisation objects and racing variables that threads use most often, after a run has listed them.
     pub busy: Vec<Busy>,
 }
 

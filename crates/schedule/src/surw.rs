@@ -4,13 +4,13 @@
 //! never lets a short thread come late.
 //!
 //! Either all scheduling points count, or, as in the paper, a chosen subset of events: those at one object of
-//! synchronisation. Then a thread is meant to make the next of those, drawn by weight, and who comes to one without being
+//! synchronisation or one racing variable. Then a thread is meant to make the next of those, drawn by weight, and who comes to one without being
 //! meant waits; of the others anybody runs. A thread without a count, or past it, has weight one.
 
 use crate::overtaken::object;
 use crate::{Answer, Enabled, Policy, Question, Rng};
 use alloc::vec::Vec;
-use deadheat_model::ThreadId;
+use deadheat_model::{Operation, ThreadId};
 
 /// A timed wait is let run out in one of so many points at which another thread could run.
 const TIMEOUT_ONE_IN: u64 = 256;
@@ -58,7 +58,10 @@ impl Surw {
 
     /// Who runs where the events at one object count.
     fn at_object(&mut self, address: u64, ready: &[&Enabled]) -> Option<ThreadId> {
-        let counts = |e: &Enabled| object(e).is_some_and(|(at, _)| at == address);
+        let counts = |e: &Enabled| match &e.next {
+            Operation::Access(access) => !access.kind.is_atomic() && access.bytes.start == address,
+            _ => object(e).is_some_and(|(at, _)| at == address),
+        };
         if !ready.iter().any(|e| Some(e.thread) == self.meant) {
             self.meant = self.draw(ready.iter().copied());
         }
@@ -105,7 +108,7 @@ impl Policy for Surw {
 mod tests {
     use super::*;
     use crate::Cause;
-    use deadheat_model::{ObjectId, ObjectKind, Operation};
+    use deadheat_model::{ObjectId, ObjectKind};
 
     fn entry(thread: u32, address: u64) -> Enabled {
         let object = ObjectId { address, generation: 0 };

@@ -6,6 +6,7 @@ mod least_schedules;
 mod long_runs;
 mod polling;
 mod price;
+mod racing_orders;
 mod repeating;
 mod suite;
 

@@ -2,8 +2,8 @@
 //! from one more switch that changes nothing.
 //!
 //! An event is a thread, where it called from, and what it did; per object the last one is kept, and each pair of an
-//! event and the one before it enters a set. Reads-from pairs (RFF, ASPLOS 2024) for synchronisation: a set of pairs, so
-//! that a loop of a thousand rounds is as one of two. The ends of threads and of the process succeed one another as
+//! event and the one before it enters a set. Reads-from pairs (RFF, ASPLOS 2024) for synchronisation and watched accesses:
+//! a set of pairs, so that a loop of a thousand rounds is as one of two. The ends of threads and of the process succeed one another as
 //! the events at one object would. Objects are known by what happens at them, not by their addresses, which differ
 //! between schedules.
 //!
@@ -84,12 +84,18 @@ pub fn comes(t: &Thread, next: &Operation) {
 fn arrives(t: &Thread, next: &Operation) {
     match *next {
         // Who gets a lock counts, not who waits for it.
-        Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _)
-        | Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _) => {}
+        Operation::Acquire(
+            ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
+            _,
+        )
+        | Operation::Release(
+            ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
+            _,
+        ) => {}
         Operation::Acquire(kind, _) | Operation::Release(kind, _) if is_inside_openmp(t, kind) => {}
         Operation::Acquire(kind, object) => note(t, object.address, 1 << 8 | kind as u64),
         Operation::Release(kind, object) => note(t, object.address, 2 << 8 | kind as u64),
-        Operation::Atomic(access) => {
+        Operation::Atomic(access) | Operation::Access(access) => {
             let site = u64::from(access.site.module) << 32 | u64::from(access.site.index);
             note(t, access.bytes.start, 1 << 63 | site);
         }
