@@ -94,7 +94,10 @@ impl EdgeSearch {
         if search.observe(settings, &Schedule::first(), first) > 0 {
             search.quiet = 0;
         }
-        search.schedules.made = if is_for_late_edges { OPENING } else { 1 };
+        let is_costly = search.unshared(settings, search.price.0).is_least();
+        search.schedules.only_tests = beginning.is_some() && is_costly && !is_for_late_edges;
+        let skips_opening = is_for_late_edges || search.schedules.only_tests;
+        search.schedules.made = if skips_opening { OPENING } else { 1 };
         search
     }
 
@@ -162,11 +165,7 @@ impl EdgeSearch {
         }
         // Threads with few edges have few orders, so costly runs are not repeated to confirm that.
         let by_edges = FIXED - 1 + 2 * self.origins.len().min(usual as usize) as u32;
-        let wanted = if allowance.is_cheap() {
-            usual
-        } else {
-            by_edges.min(usual)
-        };
+        let wanted = by_edges.clamp(if allowance.is_cheap() { usual } else { 0 }, usual);
         ((f64::from(wanted) * self.share()).ceil() as u32).max(FIXED - 1)
     }
 
@@ -203,12 +202,12 @@ impl EdgeSearch {
 
     /// Whether enough schedules in a row showed nothing new.
     pub fn is_quiet(&self, settings: &Settings) -> bool {
-        self.quiet >= self.quiet_needed(settings)
+        self.quiet >= self.quiet_needed(settings) || self.schedules.only_tests && self.stopped == 0
     }
 
     /// Whether further schedules can add nothing that the stopping rule asks for.
     pub fn is_finished(&self, settings: &Settings) -> bool {
-        if self.is_for_late_edges {
+        if self.is_for_late_edges || self.schedules.only_tests && settings.counts_cost() {
             return !self.has_open_edges();
         }
         let has_tests = self.schedules.has_tests(self.singles(settings)) || self.has_background_tests();
@@ -287,6 +286,7 @@ impl Search for EdgeSearch {
         if self.is_finished(settings) {
             return Vec::new();
         }
+        self.schedules.only_tests &= settings.counts_cost();
         let (singles, made) = (self.singles(settings), self.schedules.made);
         let (is_cheap, allowance) = (self.unshared(settings, self.price.0).is_cheap(), context.allowance);
         // Hand-offs are listed once, unless their code is tested.

@@ -193,6 +193,8 @@ pub struct Schedules {
     reversals: Reversals,
     /// The number of schedules that were made or left out so far.
     pub made: u32,
+    /// Its runs are very costly and follow the search of their beginning, so they only test edges.
+    pub only_tests: bool,
     /// The runs with ranked pauses so far.
     ranked: u32,
     /// The pairs that get no run of their own have had their common one.
@@ -223,6 +225,7 @@ impl Schedules {
             },
             steps,
             made: 0,
+            only_tests: false,
             ranked: 0,
             has_packed_pairs: false,
             forgotten: 0,
@@ -264,6 +267,7 @@ impl Schedules {
     pub fn next(&mut self, singles: u32) -> Schedule {
         match self.made {
             0 => self.schedule(Base::Fifo, Test::default()),
+            _ if self.only_tests => self.next_test(0).unwrap_or_else(|| self.ranked()),
             // Workers that take turns overlap as on several cores. A pause would let one of them do all the work.
             2 if self.uses(Rule::Newest) => self.sliced(Base::Newest, Test::default()),
             made if made == OPENING + 1 && self.uses(Rule::LongLag) && self.uses(Rule::EdgeTests) => self.long_lag(),

@@ -17,6 +17,8 @@ use std::collections::BTreeSet;
 struct Program {
     /// The edges that every run shows, and those in the chain behind the last of them.
     edges: (u64, u64),
+    /// Further edges that the beginning of a long run does not show.
+    late_edges: u64,
     steps: u64,
     /// Runs with stale reads are this many times as long.
     stale_factor: u64,
@@ -31,6 +33,7 @@ impl Program {
         let mut rng = Rng::new(seed);
         Program {
             edges: (1 + rng.bits() % 30, rng.bits() % 6),
+            late_edges: 0,
             steps: 1 << (rng.bits() % 24),
             stale_factor: 1 << (rng.bits() % 8),
             changed: None,
@@ -51,7 +54,8 @@ impl Program {
             .chain([self.edges.0])
             .max()
             .unwrap();
-        let locations = 1..=last.min(self.edges.0 + self.edges.1);
+        let late = if scope == Scope::Whole { self.late_edges } else { 0 };
+        let locations = 1..=last.min(self.edges.0 + self.edges.1) + late;
         let edge = |location| Edge {
             source: Occurrence {
                 thread: ThreadId(0),
@@ -217,6 +221,7 @@ fn text(items: &[Item]) -> Vec<String> {
 fn short(edges: u64) -> Program {
     Program {
         edges: (edges, 0),
+        late_edges: 0,
         steps: 100,
         stale_factor: 1,
         changed: None,
@@ -314,6 +319,25 @@ fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
     assert!(count(&|item| matches!(item, Item::Random(run) if run.scope == Scope::Beginning)) >= 16);
     let is_whole = |item: &Item| matches!(item, Item::Detect { scope, .. } | Item::StaleReads { scope, .. } if *scope == Scope::Whole);
     assert!(count(&is_whole) <= 6);
+}
+
+#[test]
+fn very_costly_whole_runs_only_test_the_edges_of_later_phases() {
+    let program = Program {
+        steps: 10_000_000,
+        late_edges: 8,
+        ..short(8)
+    };
+    let detecting = |effort| {
+        let hunt = hunt(&program, effort, None);
+        assert!(hunt.is_finished && hunt.untested == 0);
+        assert!((1..=16).all(|edge| hunt.paused.contains(&edge)));
+        let is_whole = |item: &&Item| matches!(item, Item::Detect { scope, .. } if *scope == Scope::Whole);
+        hunt.items.iter().filter(is_whole).count()
+    };
+    // One run pauses at the edges of the beginning, and one at the later ones.
+    assert_eq!(detecting(Effort::Normal), 2);
+    assert!(detecting(Effort::Thorough) >= 100);
 }
 
 #[test]
