@@ -4,9 +4,9 @@ use crate::findings::describe::{Described, Names};
 use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
+use deadheat_confirm::ProvenFailure;
 use deadheat_confirm::outcome::{Outcome, panic};
 use deadheat_confirm::stall::{is_stalled_failure, needs_stall, stall_ms};
-use deadheat_confirm::ProvenFailure;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
 use deadheat_report::task::Task;
@@ -70,7 +70,11 @@ fn lost_wakeup(threads: &[Waiting]) -> bool {
             && matches!(
                 w.reason,
                 WaitReason::Object(
-                    ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock | ObjectKind::LockWord,
+                    ObjectKind::Mutex
+                        | ObjectKind::RwLock
+                        | ObjectKind::SpinLock
+                        | ObjectKind::PythonLock
+                        | ObjectKind::LockWord,
                     _
                 )
             )
@@ -282,10 +286,7 @@ pub fn finding(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
         freed,
         harm: Some(Harm {
             detail: match kind {
-                _ if let Some(timeout) = deadheat_confirm::long_timeout::at_end(&bad.proof.run) => {
-                    let seconds = timeout.idle_ns as f64 / 1e9;
-                    format!("a wait misses its signal, and every thread then waits {seconds:.0} s until it times out")
-                }
+                _ if let Some(delay) = super::describe::missed_signal(&bad.proof.run) => delay,
                 FindingKind::LostWakeup => "every thread waits, and no thread is left to wake them".into(),
                 _ if records.has_stalled() => STALLED.into(),
                 _ => bad.harm.detail.clone(),
@@ -293,7 +294,13 @@ pub fn finding(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
             ..bad.harm
         }),
         needs_stall_ms: needs_stall(&bad.proof.run).then(|| stall_ms(&bad.proof.run)),
-        reasons: Vec::from_iter(needs_reuse(bad).then_some(NEEDS_REUSE).into_iter().chain(placeless).map(String::from)),
+        reasons: Vec::from_iter(
+            needs_reuse(bad)
+                .then_some(NEEDS_REUSE)
+                .into_iter()
+                .chain(placeless)
+                .map(String::from),
+        ),
         ..Finding::suspected(kind, fingerprint)
     }
 }
@@ -303,7 +310,9 @@ fn why_placeless(bad: &ProvenFailure, place: Option<&finding::Place>) -> Option<
     match place {
         _ if !matches!(bad.harm.kind, HarmKind::Signal | HarmKind::Abort) => None,
         Some(place) if place.stack.iter().any(|frame| frame.line > 0) => None,
-        Some(place) if place.stack.is_empty() => Some("the crash has no place, because the stack of its thread is damaged"),
+        Some(place) if place.stack.is_empty() => {
+            Some("the crash has no place, because the stack of its thread is damaged")
+        }
         Some(_) => Some("the crash has no place in the source, because the code on its stack has no debug information"),
         None => Some("the crash has no place, because the process ended before deadheat could read a stack"),
     }

@@ -115,6 +115,19 @@ impl<'a> Names<'a> {
     }
 }
 
+/// Describes the long timeout at which a run was ended. Such a run counts as a deadlock, although it would go on.
+pub fn missed_signal(run: &Run) -> Option<String> {
+    let seconds = deadheat_confirm::long_timeout::at_end(run)?.idle_ns as f64 / 1e9;
+    Some(format!(
+        "a wait misses its signal, and every thread then waits {seconds:.0} s until it times out"
+    ))
+}
+
+/// Describes how a replayed run has ended.
+pub fn end_of_run(run: &Run) -> String {
+    missed_signal(run).unwrap_or_else(|| ending(&Outcome::of(run)))
+}
+
 /// How a run ended, for people.
 pub fn ending(outcome: &Outcome) -> String {
     match (outcome, outcome.as_harm()) {

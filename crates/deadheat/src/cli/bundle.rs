@@ -7,8 +7,8 @@ use super::{duration, replay};
 use clap::Args;
 use deadheat_campaign::bundle::manifest::Word;
 use deadheat_campaign::bundle::{self, BundleError, Caveat, Manifest, Packed, Unpacked};
-use deadheat_campaign::confirm::{Outcome, StageOptions};
-use deadheat_campaign::describe::ending;
+use deadheat_campaign::confirm::StageOptions;
+use deadheat_campaign::describe::end_of_run;
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::{exit, words};
 use deadheat_campaign::store::debugging::Debugging;
@@ -205,7 +205,7 @@ fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
     let replayed = bundle::replay(&unpacked, || Unpacked::open(file), &options);
     if let Ok(replayed) = &replayed {
         replay::print_output(&replayed.run);
-        anstream::eprintln!("deadheat: {id}: {}", ending(&Outcome::of(&replayed.run)));
+        anstream::eprintln!("deadheat: {id}: {}", end_of_run(&replayed.run));
         if replayed.is_same {
             match manifest.expected.schedule_hash {
                 Some(hash) => anstream::eprintln!("deadheat: repeated exactly, the same schedule (hash {hash:016x})"),

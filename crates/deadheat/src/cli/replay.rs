@@ -7,7 +7,7 @@ use super::refusal::{failed, misused};
 use deadheat_campaign::Store;
 use deadheat_campaign::confirm::replay::Repetition;
 use deadheat_campaign::confirm::{Client, Oracle, Outcome, Program, Run, Stage, StageOptions};
-use deadheat_campaign::describe::ending;
+use deadheat_campaign::describe::end_of_run;
 use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
 use deadheat_campaign::report::reading::printable;
@@ -236,7 +236,7 @@ fn run(
     };
     match Outcome::of(shown) {
         Outcome::Exit(0) if shown.is_excused() => anstream::eprintln!("deadheat: {name}: the test does not fail"),
-        outcome => anstream::eprintln!("deadheat: {name}: {}", ending(&outcome)),
+        _ => anstream::eprintln!("deadheat: {name}: {}", end_of_run(shown)),
     }
     for freed_use in &shown.records.baseline_uses {
         let told = deadheat_campaign::confirm::freed_use::told(freed_use);

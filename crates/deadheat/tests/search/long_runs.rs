@@ -224,3 +224,69 @@ int main(void) {
     let (_, text) = place.run(&["test", "--effort=quick", "./slow"]);
     assert!(text.contains("1 test: 1 clean\nnothing real found; 1 run,"), "{text}");
 }
+
+#[test]
+fn a_failure_after_a_long_correct_phase_is_not_blamed_on_that_phase() {
+    const LATE: &str = r#"
+#include <assert.h>
+#include <pthread.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static int total, references = 2, closes;
+static void *warm_up(void *unused) {
+    for (int i = 0; i < 12000; i++) { pthread_mutex_lock(&lock); total++; pthread_mutex_unlock(&lock); }
+    return unused;
+}
+static void *release(void *unused) {
+    pthread_mutex_lock(&lock); references--; pthread_mutex_unlock(&lock);
+    pthread_mutex_lock(&lock); closes += references == 0; pthread_mutex_unlock(&lock);
+    return unused;
+}
+static void phase(void *(*work)(void *)) {
+    pthread_t a, b;
+    pthread_create(&a, 0, work, 0); pthread_create(&b, 0, work, 0);
+    pthread_join(a, 0); pthread_join(b, 0);
+}
+int main(void) { phase(warm_up); phase(release); assert(closes == 1); }
+"#;
+    let place = Place::new("search-late-failure");
+    place.build("late", LATE);
+    let (status, text) = place.run(&["hunt", "--budget=1m", "--", "./late"]);
+    assert_eq!(status, 1, "{text}");
+    assert!(!text.contains("(warm_up at") && !text.contains("^ step"), "{text}");
+}
+
+#[test]
+fn the_replay_of_a_lost_wake_up_names_its_timeout() {
+    const WAITS: &str = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+#include <time.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t work = PTHREAD_COND_INITIALIZER;
+static atomic_int has_job;
+static void *worker(void *unused) {
+    while (!has_job) {
+        struct timespec limit = {time(0) + 30, 0};
+        pthread_mutex_lock(&lock);
+        pthread_cond_timedwait(&work, &lock, &limit);
+        pthread_mutex_unlock(&lock);
+    }
+    return unused;
+}
+int main(void) {
+    pthread_t thread;
+    pthread_create(&thread, 0, worker, 0);
+    has_job = 1;
+    pthread_cond_signal(&work);
+    pthread_join(thread, 0);
+}
+"#;
+    let place = Place::new("search-replayed-timeout");
+    place.build("waits", WAITS);
+    assert_eq!(place.run(&["hunt", "--", "./waits"]).0, 1);
+    let (_, text) = place.run(&["replay", "F1"]);
+    assert!(
+        text.contains("F1: a wait misses its signal") && !text.contains("for ever"),
+        "{text}"
+    );
+}
