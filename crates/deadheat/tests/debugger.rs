@@ -217,7 +217,7 @@ fn a_deadlock_stops_with_its_threads_waiting() {
     for level in ["O0", "O2"] {
         place.build_with("c++", "locks.cpp", DEADLOCK, &["-std=c++17", &format!("-{level}")]);
         let (status, told) = place.run(&["hunt", "--store", level, "--", "./locks"]);
-        assert!(status == 1 && told.contains("F1 harmful deadlock"), "{told}");
+        assert!(status == 1 && told.contains("F1 bug: deadlock"), "{told}");
         let told = debug(&place, level, BACKTRACES);
         for (thread, mark) in [(1, "JOIN"), (2, "FORTH"), (3, "BACK")] {
             let at = format!("at locks.cpp:{}", line(DEADLOCK, mark));
@@ -262,7 +262,7 @@ fn going_on_from_the_race_comes_to_the_harm() {
     let place = Place::new("gdb-harm");
     place.build("early", CRASH);
     let (status, told) = place.run(&["hunt", "--store", "s", "--", "./early"]);
-    assert!(status == 1 && told.contains("F1 harmful data race"), "{told}");
+    assert!(status == 1 && told.contains("F1 bug: data race"), "{told}");
     let told = debug(&place, "s", "continue\nbacktrace\nquit\n");
     let crash = line(CRASH, "CRASH");
     assert!(
@@ -315,7 +315,7 @@ fn a_race_in_a_child_stops_the_child() {
     let place = Place::new("gdb-child");
     place.build("children", CHILDREN);
     let (status, told) = place.run(&["hunt", "--runs", "4", "--store", "s", "--", "./children"]);
-    assert!(status == 1 && told.contains("F1 real data race"), "{told}");
+    assert!(status == 1 && told.contains("F1 bug (no failure seen): data race"), "{told}");
     let told = debug(&place, "s", BACKTRACES);
     for (number, mark, function) in [(0, "OTHER", "in_child"), (1, "WRITE", "f")] {
         let line = line(CHILDREN, mark);

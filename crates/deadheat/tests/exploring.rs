@@ -524,7 +524,7 @@ fn static_warnings_ask_for_the_inputs_that_reach_them() {
     assert_eq!(hunt(&[]).0, 1);
     let (status, told) = hunt(&["--scan"]);
     assert!(
-        status == 1 && told.contains("real data race on global `shared`"),
+        status == 1 && told.contains("bug (no failure seen): data race on global `shared`"),
         "{told}"
     );
     assert!(

@@ -59,7 +59,7 @@ int main(void) {
     let (status, told) = place.run(&["hunt", "--", "./two"]);
     assert_eq!(status, 1, "{told}");
     assert!(
-        told.contains("harmful double free") && told.contains("harmful use after free"),
+        told.contains("bug: double free") && told.contains("bug: use after free"),
         "{told}"
     );
 }
@@ -96,7 +96,7 @@ fn the_bank_is_harmed_and_the_run_replays() {
     place.build("bank", BANK);
     let (status, told) = place.run(&["hunt", "--runs", "6", "--", "./bank"]);
     assert_eq!(status, 1, "{told}");
-    assert!(told.contains("F1 harmful data race on global `entries`"), "{told}");
+    assert!(told.contains("F1 bug: data race on global `entries`"), "{told}");
     assert!(
         told.contains("Assertion `books[i] == accounts[i].balance' failed"),
         "{told}"
@@ -194,7 +194,7 @@ fn a_deadlock_is_shown_with_its_threads() {
     let place = Place::new("deadlock");
     place.build("deadlock", DEADLOCK);
     let (status, told) = place.run(&["hunt", "--", "./deadlock"]);
-    assert!(status == 1 && told.contains("harmful deadlock"), "{told}");
+    assert!(status == 1 && told.contains("bug: deadlock"), "{told}");
     assert!(
         told.contains("waits for mutex `b`, which thread T2 holds; holding mutex `a`"),
         "{told}"

@@ -90,7 +90,7 @@ fn a_hunt_finds_the_same_on_a_kernel_that_lacks_a_feature() {
     let mut clang = Command::new("clang-22");
     clang.args(["refusing.c", "-o", "refusing"]).current_dir(place.join(""));
     assert!(clang.status().unwrap().success());
-    let hunt = ["hunt", "--no-reuse", "--", "./order"];
+    let hunt = ["hunt", "--verbose", "--no-reuse", "--", "./order"];
     let last_line = |printed: &str| printed.lines().rfind(|line| line.contains("edge")).map(String::from);
     let (status, usual) = place.run(&hunt);
     assert!(status == 1 && last_line(&usual).is_some(), "{usual}");
@@ -234,7 +234,10 @@ fn the_value_that_a_racing_access_finds_is_no_difference() {
     place.build("order", &source.replace("ROUNDS", "0").replace("CHECK", "1"));
     let mut command = place.tool(&["hunt", "--", "./order"]);
     let printed = text(&command.env("DEADHEAT_IN_PLACE", "check").output().unwrap());
-    assert!(printed.contains("F1 real") && !printed.contains("differ"), "{printed}");
+    assert!(
+        printed.contains("F1 bug (no failure seen)") && !printed.contains("differ"),
+        "{printed}"
+    );
 }
 
 #[test]

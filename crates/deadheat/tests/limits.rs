@@ -53,7 +53,7 @@ fn limits_that_leave_enough_change_nothing() {
     ] {
         let (status, told) = limited(&place, limit);
         assert!(
-            status == 1 && told.contains("F1 real data race on global `x`"),
+            status == 1 && told.contains("F1 bug (no failure seen): data race on global `x`"),
             "{limit}: {told}"
         );
         assert!(!told.contains("unusual addresses"), "{limit}: {told}");

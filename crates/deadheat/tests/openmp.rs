@@ -25,7 +25,7 @@ fn what_regions_order_is_not_suspected() {
     assert!(plain.status.success() && text(&plain).is_empty(), "{}", text(&plain));
     let (status, told) = place.run(&["hunt", "--verbose", "--", "./regions"]);
     assert!(status == 1 && told.contains("on global `lost`"), "{told}");
-    assert!(told.contains("\n1 real") && !told.contains("uninstrumented"), "{told}");
+    assert!(told.contains("\n1 bug") && !told.contains("uninstrumented"), "{told}");
     assert!(!told.contains("by delaying threads"), "the library's own locks: {told}");
 }
 
@@ -45,9 +45,9 @@ fn work_that_the_first_thread_could_take_alone_is_spread() {
     place.build_with("cc", "shared.c", SHARED_WORK, &["-O1", "-fopenmp"]);
     let (status, text) = place.run(&["hunt", "--effort", "quick", "--", "./shared"]);
     for variable in ["dynamic", "guided", "singles"] {
-        assert!(text.contains(&format!("real data race on global `{variable}`")), "{text}");
+        assert!(text.contains(&format!("bug (no failure seen): data race on global `{variable}`")), "{text}");
     }
-    assert!(status == 1 && text.contains("\n3 real"), "{text}");
+    assert!(status == 1 && text.contains("\n3 bugs"), "{text}");
 }
 
 /// Crashes if `libomp`'s registration file of this process exists, which a run that is stopped would leave behind.
@@ -64,7 +64,7 @@ fn a_run_leaves_no_registration_file() {
     let (status, told) = place.run(&["hunt", "--", "./registered"]);
     // The native run has the file, so it alone fails.
     assert!(status == 3 && told.contains("the native run failed"), "{told}");
-    assert!(told.contains("nothing real found") && !told.contains("a run failed") && !told.contains("baseline run"), "{told}");
+    assert!(told.contains("no bug found") && !told.contains("a run failed") && !told.contains("default schedule"), "{told}");
 }
 
 #[test]
@@ -83,5 +83,5 @@ fn libgomp_orders_the_same_without_a_tool_interface() {
     place.build_with("cc", "regions.c", PROGRAM, &["--frontend=gcc", "-O1", "-fopenmp"]);
     let (status, told) = place.run(&["hunt", "--effort=normal", "--budget=10m", "--", "./regions"]);
     assert!(status == 1 && told.contains("on global `lost`"), "{told}");
-    assert!(told.contains("\n1 real") && told.contains("\ncomplete"), "{told}");
+    assert!(told.contains("\n1 bug") && !told.contains("not checked: "), "{told}");
 }

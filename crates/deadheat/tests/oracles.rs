@@ -24,13 +24,13 @@ fn without_an_oracle_a_lost_update_harms_nobody_and_with_one_it_does() {
     assert!(status == 1 && !told.contains("harmful"), "{told}");
     let (status, told) = harms(&place, &["--expect-output", "same"]);
     assert!(
-        status == 1 && told.contains("harmful data race on global `sum`"),
+        status == 1 && told.contains("bug: data race on global `sum`"),
         "{told}"
     );
     assert!(told.contains("line 2 of the output is `1` instead of `2`"), "{told}");
     assert_eq!(place.run(&["replay", "F1"]).0, 0);
     let (status, told) = harms(&place, &[]);
-    assert!(status == 1 && !told.contains("harmful data race"), "{told}");
+    assert!(status == 1 && !told.contains("bug: data race"), "{told}");
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_check_reads_the_output_and_says_what_is_wrong() {
     let check = "test $DEADHEAT_STATUS = 0 && grep -q '^2$' || { echo 'an update is lost'; exit 4; }";
     let (status, told) = harms(&place, &["--check", check]);
     assert!(
-        status == 1 && told.contains("harmful data race on global `sum`"),
+        status == 1 && told.contains("bug: data race on global `sum`"),
         "{told}"
     );
     assert!(told.contains("ended with status 4: an update is lost"), "{told}");
@@ -52,7 +52,7 @@ fn an_oracle_that_ordinary_runs_do_not_satisfy_harms_nowhere_and_is_told() {
     place.build("counter", COUNTER);
     let (status, told) = harms(&place, &["--check", "grep -q '^3$'"]);
     assert!(status == 1 && !told.contains("harmful"), "{told}");
-    assert!(told.contains("baseline runs already fail (failed check"), "{told}");
+    assert!(told.contains("already fails under the default schedule (failed check"), "{told}");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_native_run_that_meets_the_bug_does_not_turn_the_oracle_off() {
         harms(&place, &[&store, "--check", &format!("{unlucky}; grep -q '^2$'")]).1
     };
     let told = harms_with("marker");
-    assert!(told.contains("harmful data race on global `sum`"), "{told}");
+    assert!(told.contains("bug: data race on global `sum`"), "{told}");
     let told = harms_with("absent/marker");
     assert!(!told.contains("harmful") && told.contains("the native run failed"), "{told}");
 }

@@ -77,7 +77,7 @@ fn a_claimed_flag_is_no_lock_held() {
     for level in ["-O0", "-O2"] {
         place.build_with("cc", "claim.c", CLAIM, &[level]);
         let told = hunt(&place, "claim");
-        assert!(told.contains("F1 real data race on global `x`"), "{told}");
+        assert!(told.contains("F1 bug (no failure seen): data race on global `x`"), "{told}");
         assert!(!told.contains("holding lock"), "{told}");
         assert_eq!(told.matches("holding no lock").count(), 2, "{told}");
         let _ = std::fs::remove_dir_all(place.join("s-claim"));

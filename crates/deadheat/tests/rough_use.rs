@@ -67,7 +67,7 @@ fn a_killed_hunt_leaves_nothing_behind_and_the_next_one_goes_on() {
         told.1
     );
     let (status, told) = place.run(&["hunt", "--store", "s", "--", "./dh_orphan"]);
-    assert!(status == 1 && told.contains("2 real"), "{told}");
+    assert!(status == 1 && told.contains("2 bugs"), "{told}");
     assert!(scratch(hunt.id()).is_empty(), "{:?}", scratch(hunt.id()));
     let told = place.run(&["replay", "--store", "s", "F1"]).1;
     assert!(told.contains("repeated exactly"), "{told}");

@@ -121,7 +121,7 @@ mod tests {
     let (status, told) = installed(&place, "cargo-deadheat", &["deadheat", "test", "--runs", "4"]);
     assert_eq!(status, 1, "{told}");
     assert!(told.contains("] tests::bare (F"), "{told}");
-    assert!(told.contains("4 tests: 1 clean (1 exhaustive), 1 with findings, 1 failed by itself, 1 skipped"), "{told}");
+    assert!(told.contains("4 tests: 1 passed (1 in every schedule), 2 failed (1 without a change of schedule), 1 skipped"), "{told}");
     // Tests may start the examples, which `cargo test` builds.
     let example = place.join("target/deadheat/x86_64-unknown-linux-gnu/debug/examples/helper");
     assert!(example.exists(), "{told}");

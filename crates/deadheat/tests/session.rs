@@ -67,12 +67,15 @@ fn remains(report: &Value, reason: &str) -> Option<Value> {
 #[test]
 fn only_a_hunt_gives_a_verdict() {
     let place = place("verdict");
-    for (mode, verdict) in [("single", "complete: "), ("locked", "exhaustive: ")] {
+    for (mode, verdict) in [
+        ("single", "passed: deadheat found no bug in 1 schedule."),
+        ("locked", "passed: deadheat found no bug in all "),
+    ] {
         let (status, out, _) = run(&place, &format!("hunt --require-complete -- ./modes {mode}"));
         assert!(status == 0 && last_line(&out).starts_with(verdict), "{out}");
     }
     let (_, page, _) = run(&place, "hunt --format html -- ./modes single");
-    assert!(page.contains(">complete: "), "{page}");
+    assert!(page.contains(">passed: "), "{page}");
     for line in [
         "detect -- ./modes racy",
         "confirm --runs 2 -- ./modes racy",
@@ -80,7 +83,7 @@ fn only_a_hunt_gives_a_verdict() {
     ] {
         let (_, out, _) = run(&place, line);
         assert!(
-            out.contains("data race") && !out.contains("complete: "),
+            out.contains("data race") && !out.contains("passed: ") && !out.contains("failed: "),
             "{line}: {out}"
         );
         let (_, report) = report(&place, line);
@@ -104,11 +107,11 @@ fn an_input_that_could_not_be_hunted_makes_the_whole_incomplete() {
     let (status, out, _) = run(&place, &format!("hunt --require-complete {options} -- ./modes"));
     let line = last_line(&out);
     assert!(
-        status == 3 && line.starts_with("incomplete: deadheat found no bug, but did not finish its search. To go on, "),
+        status == 3 && line.starts_with("not fully checked: deadheat found no bug in 1 schedule"),
         "{out}"
     );
     assert!(
-        out.contains("\nsearched: 1 of 2 inputs hunted") && out.contains("\nleft: 1 input not hunted; "),
+        line.contains("of 1 input out of 2. To go on, ") && out.contains("\nnot checked: 1 input; "),
         "{out}"
     );
 }
@@ -134,7 +137,7 @@ fn a_table_has_a_verdict_for_each_program() {
     place.write("programs.txt", "./modes single\n./modes racy\n");
     let (status, out, _) = run(&place, "table --plain 1 --fail-fast programs.txt");
     assert!(
-        status == 1 && last_line(&out).starts_with("incomplete: 1 of 2 programs"),
+        status == 1 && last_line(&out).starts_with("the search has ended by itself in 1 of 2 programs"),
         "{out}"
     );
 }
@@ -179,9 +182,9 @@ fn an_interrupt_leaves_the_other_inputs_out_and_says_so() {
     let pid = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("a signal");
     let out = text(&child.wait_with_output().expect("the tool ends"));
-    assert!(last_line(&out).starts_with("incomplete: "), "{out}");
+    assert!(last_line(&out).starts_with("not fully checked: "), "{out}");
     assert!(
-        out.contains("left: 2 inputs not hunted") && out.contains("left: what the interrupt"),
+        out.contains("not checked: 2 inputs;") && out.contains("not checked: what the interrupt"),
         "{out}"
     );
 }

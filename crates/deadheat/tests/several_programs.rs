@@ -101,7 +101,7 @@ fn an_update_in_a_child_comes_apart_and_its_story_is_told() {
     let (status, told) = place.run(&["hunt", "--runs", "12", "--", "./updates"]);
     assert_eq!(status, 1, "{told}");
     for part in [
-        "F1 harmful data race on global `sum`",
+        "F1 bug: data race on global `sum`",
         "Assertion `sum == 2' failed",
         "trace, with 1 preemption:",
         "reads `sum` and is preempted before it writes it",

@@ -36,12 +36,12 @@ fn what_is_suppressed_is_not_tried_not_reported_and_counted() {
     assert_eq!(status, 66, "{told}");
     assert!(!told.contains("data race"), "{told}");
     assert!(told.contains("suppressed by race:^counts$ (race.supp:2): 1"), "{told}");
-    assert!(told.contains("no candidates"), "{told}");
+    assert!(!told.contains("unproven"), "{told}");
     place.write("both.supp", "race:requests\nmutex:server\nsignal:*\n");
     let (status, told) = hunt(&["--suppressions", "both.supp"]);
     assert_eq!(status, 0, "{told}");
     assert!(
-        told.contains("nothing real found") && told.contains("2 suppressed"),
+        told.contains("no bug found") && told.contains("2 suppressed"),
         "{told}"
     );
 }

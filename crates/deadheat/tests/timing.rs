@@ -23,11 +23,11 @@ fn an_assumption_is_listed_briefly_and_fails_only_on_request() {
     let (status, text) = hunt(&place, &["--require-complete"]);
     assert_eq!(status, 0, "{text}");
     assert!(
-        text.contains("F1 timing, needs a stall of 50 ms: failed assertion"),
+        text.contains("F1 timing assumption, needs a stall of 50 ms: failed assertion"),
         "{text}"
     );
-    assert!(text.contains("nothing real found, 1 timing assumption;"), "{text}");
-    assert!(!text.contains("help:") && !text.contains("suspected"), "{text}");
+    assert!(text.contains("no bug found, 1 timing assumption;"), "{text}");
+    assert!(!text.contains("help:") && !text.contains("unproven"), "{text}");
 
     for (verdict, wanted) in [("suspected", 1), ("timing", 1), ("real", 0), ("harmful", 0)] {
         let (status, text) = hunt(&place, &["--fail-on", verdict]);
@@ -44,7 +44,7 @@ fn an_assumption_is_listed_briefly_and_fails_only_on_request() {
     assert_eq!(result["properties"]["needs_stall_ms"], 50);
     let page = hunt(&place, &["--format", "html"]).1;
     assert!(
-        page.contains(">1 timing<") && page.contains("stalled for 50 ms"),
+        page.contains(">1 timing assumption<") && page.contains("stalled for 50 ms"),
         "{page}"
     );
 
@@ -73,7 +73,7 @@ fn a_known_assumption_does_not_accept_a_bug_at_the_same_check() {
 
     place.build("test", &ASSUMES.replace(SLEEP, "usleep(50);"));
     let (status, text) = hunt(&place, &["--baseline", "known.json"]);
-    assert!(status == 1 && text.contains("harmful"), "{text}");
+    assert!(status == 1 && text.contains(" bug: "), "{text}");
 }
 
 #[test]

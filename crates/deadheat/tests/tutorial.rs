@@ -10,11 +10,7 @@ fn the_tutorial_leads_to_a_verified_fix() {
     // A native run of the faulty bank may fail.
     let script = script.replace("\n./bank\n", "\n./bank || true\n");
     let printed = guide::run(&place, &script);
-    for expected in [
-        "harmful data race on global `entries`",
-        "exit status 1",
-        "nothing real found",
-    ] {
+    for expected in ["bug: data race on global `entries`", "exit status 1", "no bug found"] {
         assert!(printed.contains(expected), "{expected}: {printed}");
     }
 }

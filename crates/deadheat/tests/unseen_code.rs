@@ -112,7 +112,11 @@ fn check_library(name: &str, build: &str, link: &[&str], file: &str) {
         assert_eq!(report["stats"]["remaining"], remaining, "{mode}");
     }
     let (_, output) = place.run(&["hunt", "--", "./program", "volatile"]);
-    let listed = ["F1 suspected data race", "unseen code may order them", "\nincomplete"];
+    let listed = [
+        "F1 unproven: data race",
+        "uninstrumented code may order them",
+        "\nnot fully checked",
+    ];
     assert!(listed.iter().all(|part| output.contains(part)), "{output}");
 }
 
@@ -161,7 +165,6 @@ fn the_summary_names_what_turned_a_search_off() {
     let place = Place::new("disabled");
     place.build("cookie", source);
     let (status, output) = place.run(&["hunt", "-q", "--", "./cookie"]);
-    let end =
-        "Unordered proofs were off because of fopencookie. Stale reads were off because of fopencookie.\ncomplete: ";
+    let end = "Some races cannot be proven because of fopencookie. Weak memory orders were not tried because of fopencookie.\npassed: ";
     assert!(status == 0 && output.contains(end), "{output}");
 }

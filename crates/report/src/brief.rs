@@ -107,11 +107,11 @@ pub fn text(report: &Report, options: &Options) -> String {
     let cut = |text: &str| DETAILS[0].cut(&printable(text));
     let mut statuses: BTreeMap<&str, usize> = BTreeMap::new();
     for test in &report.tests {
-        *statuses.entry(test.status.words()).or_default() += 1;
+        *statuses.entry(test.status.published_name()).or_default() += 1;
     }
     let is_open = |status| matches!(status, TestStatus::Incomplete | TestStatus::FailedByItself);
     let open = report.tests.iter().filter(|test| is_open(test.status)).take(MAX_LISTED);
-    let open = open.map(|test| cut(&format!("{}: {}", test.name, test.explanation().unwrap_or_default())));
+    let open = open.map(|test| cut(&format!("{}: {}", test.name, test.details().unwrap_or_default())));
     let notes = crate::notice::for_terminal(&report.notices, false);
     let mut rest = json!({
         "version": 1,

@@ -256,6 +256,11 @@ impl Remaining {
         )
     }
 
+    /// Whether this only says that the search could try more schedules or scenarios. The test has then passed in those that it had.
+    pub(crate) fn is_further_search(&self) -> bool {
+        self.is_depth() || matches!(self, Remaining::Executions | Remaining::Scenarios)
+    }
+
     /// Adds a reason to a list that has each kind once.
     pub fn add_to(self, all: &mut Vec<Remaining>) {
         use Remaining::*;

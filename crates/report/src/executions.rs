@@ -54,7 +54,7 @@ pub enum Shortfall {
 impl Shortfall {
     fn words(self) -> &'static str {
         match self {
-            Shortfall::Unfinished => "executions are left",
+            Shortfall::Unfinished => "schedules are left",
             Shortfall::NotTried => "the search did not begin",
             Shortfall::Failure => "a run failed, had a race or was stopped",
             Shortfall::Diverged => "some runs could not follow their schedules",
@@ -151,10 +151,18 @@ impl Executions {
 
     /// The executions, the memory model and the bounds.
     pub fn all(&self) -> String {
-        let (executions, model) = (count(self.count, "execution"), crate::schema::name(&self.memory_model));
+        let schedules = match self.count {
+            1 => "the only distinct schedule".into(),
+            all => format!("all {all} distinct schedules"),
+        };
+        let model = match self.memory_model {
+            MemoryModel::Sc => "sequential consistency",
+            MemoryModel::Tso => "the memory model of x86",
+            MemoryModel::C11 => "the C11 memory model",
+        };
         let spurious = match self.max_spurious {
-            0 => "no spurious event".into(),
-            most => format!("at most {} each", count(most.into(), "spurious event")),
+            0 => "no spurious wake-up, weak CAS failure or timeout".into(),
+            most => format!("at most {most} spurious wake-up, weak CAS failure or timeout each"),
         };
         let bounds = [
             (self.spin_loops > 0, ", spin loops taken as waits"),
@@ -166,20 +174,24 @@ impl Executions {
             .filter(|(is_reached, _)| *is_reached)
             .map(|(_, words)| words)
             .collect();
-        format!("{executions} under {model}, {spurious}{bounds}")
+        format!("{schedules} under {model}, with {spurious}{bounds}")
     }
 
     /// What was covered by a search that the user asked for, and why that is not everything.
     pub fn some(&self) -> Option<String> {
         let made = match self.shortfall.filter(|_| self.was_asked_for) {
             None if self.was_asked_for && !self.are_all() => {
-                return Some(format!("this shard's {} made", count(self.count, "execution")));
+                return Some(format!("this shard's {} tried", count(self.count, "distinct schedule")));
             }
             None => return None,
             Some(Shortfall::Unfinished) => {
-                format!("{} of about {} made", self.count, count(self.estimate, "execution"))
+                format!(
+                    "{} of about {} tried",
+                    self.count,
+                    count(self.estimate, "distinct schedule")
+                )
             }
-            Some(why) => format!("not every execution made, because {}", why.words()),
+            Some(why) => format!("not every schedule was tried, because {}", why.words()),
         };
         let bound = self.preemptions.map(|most| match most {
             0 => " (all without a preemption or a missed store)".into(),

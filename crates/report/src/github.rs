@@ -18,7 +18,7 @@ pub fn text(report: &Report, options: &Options) -> String {
     let mut out = String::new();
     for group in &groups {
         let main = reading::sanitised(group.main());
-        let title = format!("{} {} {}", main.id, words::verdict(main.verdict), words::title(&main));
+        let title = format!("{}: {}", words::label(&main), words::title(&main));
         let mut properties = vec![("title", title)];
         let mut frames = marks::of(&main)
             .into_iter()
@@ -43,8 +43,8 @@ pub fn text(report: &Report, options: &Options) -> String {
     }
     let is_open = |status| matches!(status, TestStatus::Incomplete | TestStatus::FailedByItself);
     for test in report.tests.iter().filter(|test| is_open(test.status)) {
-        let title = format!("{}: {}", test.name, test.status.words());
-        out += &command("warning", &[("title", title)], &test.explanation().unwrap_or_default());
+        let title = format!("{}: {}", test.name, test.outcome().label());
+        out += &command("warning", &[("title", title)], &test.details().unwrap_or_default());
     }
     out
 }

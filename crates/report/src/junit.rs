@@ -125,7 +125,7 @@ fn error(message: String, body: &str) -> TestCaseStatus {
 fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
     let is_own = |bug: &&Bug<'_>| test.findings.contains(&bug.main().id);
     let own: Vec<&Bug<'_>> = bugs.iter().filter(is_own).collect();
-    let words = [test.status.words().to_owned()].into_iter().chain(test.explanation());
+    let words = [test.status.published_name().to_owned()].into_iter().chain(test.explanation());
     let message = words.collect::<Vec<_>>().join(": ");
     let status = match test.status {
         _ if !own.is_empty() => failure(&own),

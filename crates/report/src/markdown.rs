@@ -20,12 +20,7 @@ pub fn text(report: &Report, options: &Options) -> String {
     let mut findings = String::new();
     for (position, group) in groups.iter().enumerate() {
         let main = group.main();
-        let head = printable(&format!(
-            "{} {} {}",
-            main.id,
-            words::verdict(main.verdict),
-            words::summary(main)
-        ));
+        let head = printable(&format!("{}: {}", words::label(main), words::summary(main)));
         let Ok(head) = escape(head, Html);
         let body = block(&terminal::group(group, options, &mut sources));
         let section = format!("\n<details><summary>{head}</summary>\n\n{body}\n</details>\n");

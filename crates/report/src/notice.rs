@@ -341,7 +341,7 @@ pub(crate) fn for_terminal(notices: &[Notice], verbose: bool) -> Vec<String> {
             if token.len() > MAX_TOKEN && !verbose =>
         {
             format!(
-                "every baseline run fails ({}), but a run under another schedule passes; --verbose gives its replay command",
+                "the program fails under the default schedule ({}), but a run under another schedule passes; --verbose gives its replay command",
                 failure(harm)
             )
         }
@@ -439,7 +439,7 @@ impl fmt::Display for Notice {
             ),
             Notice::TestsNotListed(test) => write!(
                 f,
-                "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"
+                "`{test}` is checked as a whole: its test cases cannot be listed, or not selected with its arguments"
             ),
             Notice::MesonDataUnread => f.write_str(
                 "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run; install it, or configure the directory again",
@@ -503,12 +503,12 @@ impl fmt::Display for BaselineNotice {
         const NOT_ATTRIBUTED: &str = "this is not attributed to a schedule";
         match self {
             Self::Stopped { stopped, all, .. } if stopped == all => f.write_str(
-                "no baseline run ended, so only the beginning of a few runs was checked; give the program arguments with \
+                "no run under the default schedule ended, so only the beginning of a few runs was checked; give the program arguments with \
                  which it ends, or raise --timeout and --budget",
             ),
             Self::Stopped { stopped, all, longest } => write!(
                 f,
-                "{stopped} of {all} baseline runs were stopped by the time limit and are ignored (the others took at \
+                "{stopped} of {all} runs under the default schedule were stopped by the time limit and are ignored (the others took at \
                  most {longest:.1?}); the machine may be busy, or the program may sleep or sometimes hang. --timeout raises the limit"
             ),
             Self::Bounded { steps } => write!(
@@ -517,10 +517,10 @@ impl fmt::Display for BaselineNotice {
                 count(*steps, "scheduling point")
             ),
             Self::SingleThreaded => f.write_str(
-                "the baseline runs never had more than one thread; give arguments that make the program start threads",
+                "the program never had more than one thread; give arguments that make the program start threads",
             ),
             Self::ExitStatus { status, last_line } => {
-                write!(f, "the program's baseline runs exit with status {status}")?;
+                write!(f, "under the default schedule, the program exits with status {status}")?;
                 match last_line {
                     Some(line) => write!(f, "; the last line of its error output: {line}"),
                     None => Ok(()),
@@ -528,7 +528,7 @@ impl fmt::Display for BaselineNotice {
             }
             Self::SomeFail(harm) => write!(
                 f,
-                "the baseline runs already fail ({}); {NOT_ATTRIBUTED}",
+                "the program already fails under the default schedule ({}); {NOT_ATTRIBUTED}",
                 failure(harm)
             ),
             Self::AllFail {
@@ -536,7 +536,7 @@ impl fmt::Display for BaselineNotice {
                 other_runs,
                 natively,
             } => {
-                write!(f, "the baseline runs already fail ({})", failure(harm))?;
+                write!(f, "the program already fails under the default schedule ({})", failure(harm))?;
                 if *other_runs > 0 {
                     write!(f, ", and none of {other_runs} runs under other schedules passed")?;
                 }
@@ -549,7 +549,7 @@ impl fmt::Display for BaselineNotice {
             }
             Self::OtherSchedulePasses { harm, token, command } => write!(
                 f,
-                "every baseline run fails ({}), but a run under another schedule passes: deadheat replay {token} -- {command}",
+                "the program fails under the default schedule ({}), but a run under another schedule passes: deadheat replay {token} -- {command}",
                 failure(harm)
             ),
             Self::NativeRunFails(harm) => {
@@ -562,15 +562,15 @@ impl fmt::Display for BaselineNotice {
                 )
             }
             Self::NotRepeatable => {
-                f.write_str("the baseline runs had different schedules, so something outside the program affects them and fewer bugs can be proven; use --setup to reset the files or services that it uses")
+                f.write_str("identical runs had different schedules, so something outside the program affects them and fewer bugs can be proven; use --setup to reset the files or services that it uses")
             }
-            Self::ChildrenDie(1) => write!(f, "in baseline runs a child process dies of a signal; {NOT_ATTRIBUTED}"),
+            Self::ChildrenDie(1) => write!(f, "under the default schedule a child process dies of a signal; {NOT_ATTRIBUTED}"),
             Self::ChildrenDie(n) => write!(
                 f,
-                "in baseline runs {n} child processes die of a signal; {NOT_ATTRIBUTED}"
+                "under the default schedule {n} child processes die of a signal; {NOT_ATTRIBUTED}"
             ),
             Self::DependsOnFreedMemory => f.write_str(
-                "the baseline runs end differently when freed blocks are overwritten, so the program reads freed or \
+                "runs end differently when freed blocks are overwritten, so the program reads freed or \
                  uninitialised memory; freed blocks are left as they are",
             ),
             Self::FreedUse(block) => {
@@ -578,7 +578,7 @@ impl fmt::Display for BaselineNotice {
                 let (thread, does, used) = (block.used.thread.label(), &block.does, at(&block.used));
                 write!(
                     f,
-                    "the baseline runs do this too, so it is not attributed to a schedule: {thread} {does} at {used}"
+                    "this happens under the default schedule too, so it is not attributed to a schedule: {thread} {does} at {used}"
                 )?;
                 match &block.freed {
                     Some(freed) => write!(f, ", freed at {}", at(freed)),

@@ -25,6 +25,10 @@ pub struct Options {
     pub tests_printed: bool,
     /// What gives exit status 1. In JUnit, a suspected finding that does is a failure too.
     pub fail_on: Option<crate::exit::Threshold>,
+    /// `--require-complete` was given, so a search that has stopped early is no pass.
+    pub require_complete: bool,
+    /// `--require-exhaustive` was given, so only a search of every schedule is a pass.
+    pub require_exhaustive: bool,
     /// What the user must do to get the pass, if some code has ThreadSanitizer's instrumentation.
     pub pass_remedy: Option<String>,
     /// Where and when a page is written.

@@ -201,7 +201,10 @@ impl Table {
             "\n{programs}: {potential} potential, {real} real, of these {harmful} harmful"
         );
         let complete = self.rows.iter().filter(|row| row.complete).count();
-        let _ = writeln!(text, "{}", verdict::of_several(complete, self.rows.len(), "program"));
+        let _ = match complete == self.rows.len() {
+            true => writeln!(text, "every search has ended by itself"),
+            false => writeln!(text, "the search has ended by itself in {complete} of {programs}; the lines above say what is left of the others"),
+        };
         text
     }
 }

@@ -7,7 +7,6 @@ mod closing;
 mod details;
 mod excerpt;
 mod frames;
-mod last_line;
 mod scenario;
 mod style;
 mod summary;
@@ -52,7 +51,7 @@ pub fn text(report: &Report, options: &Options) -> String {
 
 /// The last line of the report, with the verdict.
 pub(crate) fn verdict(report: &Report, options: &Options) -> Option<String> {
-    summary::last_lines(report, options).map(|(_, line)| line)
+    crate::conclusion::Conclusion::of(report, options).map(|conclusion| conclusion.line)
 }
 
 /// The end of the report: the tests, the totals, the notes and the verdict.
@@ -83,7 +82,7 @@ pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> Str
 }
 
 fn write_finding(out: &mut String, finding: &Finding, verbose: bool, sources: &mut Sources) -> std::fmt::Result {
-    let head = format!("{} {} {}", finding.id, words::verdict(finding.verdict), words::title(finding));
+    let head = format!("{}: {}", words::label(finding), words::title(finding));
     write!(out, "{}", paint(colour(finding.verdict), head))?;
     if let Some(object) = &finding.object {
         write!(out, " {}", paint(BOLD, format!("on {}", words::object(object))))?;

@@ -1,18 +1,16 @@
-//! The result of each test of a suite: the `tests` of a JSON report, and their lines in the text report.
+//! The result of each test of a suite: the `tests` of a JSON report.
 
 use crate::as_text::json_as_text;
 use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
 use crate::notice::Notice;
-use crate::reading::printable;
 use crate::run_record::{Complete, RunRecord};
 use crate::stats::Stats;
 use crate::verdict;
 use crate::words::{self, count};
-use anstyle::{AnsiColor, Style};
 use deadheat_model::{Harm, Verdict};
 use serde::{Deserialize, Serialize};
-use std::fmt::{self, Write};
+use std::fmt;
 use std::time::Duration;
 
 /// The result of one test case.
@@ -222,7 +220,7 @@ impl fmt::Display for Reason {
             }
             Reason::Disabled => f.write_str("disabled"),
             Reason::SkipsItself => f.write_str("the test skips itself"),
-            Reason::SkipsInPart => f.write_str("the test skips itself in part; the part that runs was hunted"),
+            Reason::SkipsInPart => f.write_str("the test skips itself in part; the part that runs was checked"),
             Reason::NoTestCase => f.write_str("its command selects no test case"),
             Reason::Configured => f.write_str("skipped by the configuration file"),
             Reason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
@@ -236,7 +234,7 @@ impl fmt::Display for Reason {
             ),
             Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
             Reason::NotStarted => f.write_str("the suite ended before this test started"),
-            Reason::DetectionOnly => f.write_str("the suite ended after this test's detection run"),
+            Reason::DetectionOnly => f.write_str("the suite ended after this test's first run"),
             Reason::OnlyBeginning => f.write_str("only its beginning was checked"),
             Reason::OneThread(why) => write!(f, "--threads does not apply, because {why}"),
             Reason::OtherShards => f.write_str("its test cases belong to other shards"),
@@ -259,18 +257,8 @@ impl fmt::Display for Reason {
 }
 
 impl TestStatus {
-    const ALL: [TestStatus; 7] = [
-        TestStatus::Clean,
-        TestStatus::Checked,
-        TestStatus::Findings,
-        TestStatus::Incomplete,
-        TestStatus::FailedByItself,
-        TestStatus::SingleThreaded,
-        TestStatus::Skipped,
-    ];
-
-    /// Its name in text.
-    pub fn words(self) -> &'static str {
+    /// The name of this status in JUnit and in `--format brief`.
+    pub fn published_name(self) -> &'static str {
         match self {
             TestStatus::Clean => "clean",
             TestStatus::Checked => "checked",
@@ -293,23 +281,6 @@ impl TestStatus {
     /// Whether it passed and started no thread.
     pub fn is_single_threaded(self) -> bool {
         self == TestStatus::SingleThreaded
-    }
-
-    fn style(self) -> Style {
-        match self {
-            TestStatus::Clean => AnsiColor::Green.on_default().bold(),
-            TestStatus::Checked => AnsiColor::Green.on_default(),
-            TestStatus::Findings | TestStatus::FailedByItself => AnsiColor::Red.on_default().bold(),
-            TestStatus::Incomplete => AnsiColor::Yellow.on_default().bold(),
-            TestStatus::SingleThreaded | TestStatus::Skipped => Style::new().dimmed(),
-        }
-    }
-
-    fn needs_attention(self) -> bool {
-        matches!(
-            self,
-            TestStatus::Findings | TestStatus::Incomplete | TestStatus::FailedByItself
-        )
     }
 }
 
@@ -420,26 +391,17 @@ impl TestResult {
     pub fn explanation(&self) -> Option<String> {
         let mut left = self.remaining.clone();
         left.retain(|left| !((self.reason.is_some() || self.earlier_build) && repeats_the_reason(left)));
-        left.retain(|_| !self.is_checked());
-        let edges = self
-            .search
-            .as_ref()
-            .filter(|_| self.status == TestStatus::Checked)
-            .map(|search| {
-                let tested = search.edges_reversed + search.edges_forced;
-                format!("{tested} of {} tested", count(search.edges.into(), "edge"))
-            });
+        left.retain(|left| !left.is_further_search());
         let mut timing = self.timing.clone();
         timing.retain(|id| !self.findings.contains(id));
         let parts = [
-            (!timing.is_empty()).then(|| format!("timing: {}", timing.join(", "))),
+            (!timing.is_empty()).then(|| format!("timing assumption: {}", timing.join(", "))),
             self.reason.as_ref().map(Reason::to_string),
-            edges,
             self.executions
                 .filter(|_| self.findings.is_empty())
                 .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
             self.scenarios.map(|scenarios| scenarios.words()),
-            (!left.is_empty()).then(|| format!("left: {}", verdict::left(&left))),
+            (!left.is_empty()).then(|| format!("not checked: {}", verdict::left(&left))),
             self.earlier_build.then(|| "result of an earlier build".into()),
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
@@ -456,19 +418,9 @@ impl TestResult {
             };
             return vec![format!("{}, {threads}", count(self.runs, "run"))];
         };
-        let (schedules, candidates) = (
-            count(self.schedules.into(), "schedule"),
-            count(self.candidates.into(), "candidate"),
-        );
-        let edges = format!(
-            "{} between threads: {} reversed, and {} forced by the program",
-            count(search.edges.into(), "edge"),
-            search.edges_reversed,
-            search.edges_forced,
-        );
+        let schedules = count(self.schedules.into(), "schedule");
         let lines = [
-            Some(format!("race detection under {schedules}, which showed {candidates}")),
-            (search.edges > 0).then_some(edges),
+            Some(format!("race detection under {schedules}")),
             (search.weak_runs > 0)
                 .then(|| format!("{} with stale reads allowed", count(search.weak_runs.into(), "run"))),
             self.executions
@@ -476,46 +428,6 @@ impl TestResult {
             self.reused.map(|_| "part of this search comes from the cache".into()),
         ];
         lines.into_iter().flatten().collect()
-    }
-
-    /// Its line while the suite runs. Findings get their ids at the end, so it only counts them.
-    pub fn progress_line(&self) -> String {
-        let counted = |ids: &[String], noun| Vec::from_iter((!ids.is_empty()).then(|| count(ids.len() as u64, noun)));
-        let timing = Vec::from_iter(self.timing.iter().filter(|id| !self.findings.contains(id)).cloned());
-        let (findings, timing) = (counted(&self.findings, "finding"), counted(&timing, "assumption"));
-        TestResult {
-            findings,
-            timing,
-            ..self.clone()
-        }
-        .line()
-    }
-
-    /// Its line in the text report, with colours.
-    pub fn line(&self) -> String {
-        let (style, status) = (
-            self.status.style(),
-            if self.exhaustive {
-                "exhaustive"
-            } else {
-                self.status.words()
-            },
-        );
-        let mut line = format!(
-            "{style}{status:>16}{style:#} [{:>7.2}s] {}",
-            self.seconds,
-            printable(&self.name)
-        );
-        let findings = (!self.findings.is_empty()).then(|| self.findings.join(", "));
-        let reused = self.reused.map(|reused| match reused {
-            Reused::Result => "unchanged, search reused".into(),
-            Reused::Progress => "search continued".into(),
-        });
-        let details: Vec<String> = findings.into_iter().chain(self.explanation()).chain(reused).collect();
-        if !details.is_empty() {
-            let _ = write!(line, " ({})", printable(&details.join("; ").replace('\n', " ")));
-        }
-        line
     }
 }
 
@@ -533,50 +445,6 @@ fn repeats_the_reason(left: &Remaining) -> bool {
             | Remaining::NotQuiet { quiet: 0 }
             | Remaining::Error
     )
-}
-
-/// A generated test can be clean although it has left out scenarios or results.
-fn needs_attention(test: &TestResult) -> bool {
-    let is_omission = |notice: &Notice| matches!(notice, Notice::Generated(_));
-    test.status.needs_attention() || test.notices.iter().any(is_omission)
-}
-
-/// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.
-pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
-    let mut out = String::new();
-    if tests.is_empty() {
-        return out;
-    }
-    // After an interrupt or `--fail-fast` there may be thousands that never started.
-    let is_listed = |test: &&TestResult| needs_attention(test) && test.reason != Some(Reason::NotStarted);
-    for test in tests.iter().filter(|test| all || is_listed(test)) {
-        let _ = writeln!(out, "{}", test.line());
-        if needs_attention(test) {
-            for note in crate::notice::for_terminal(&test.notices, verbose) {
-                let _ = writeln!(out, "{:>16} {}", "note:", printable(&note));
-            }
-            for line in test.output.lines() {
-                let _ = writeln!(out, "{:>16} {}", "|", printable(line));
-            }
-        }
-    }
-    let totals = TestStatus::ALL.into_iter().filter_map(|status| {
-        let number = tests.iter().filter(|test| test.status == status).count();
-        let with = if status == TestStatus::Findings { "with " } else { "" };
-        let exhaustive = tests
-            .iter()
-            .filter(|test| test.status == status && test.exhaustive)
-            .count();
-        let among = if exhaustive > 0 {
-            format!(" ({exhaustive} exhaustive)")
-        } else {
-            String::new()
-        };
-        (number > 0).then(|| format!("{number} {with}{}{among}", status.words()))
-    });
-    let totals = totals.collect::<Vec<_>>().join(", ");
-    let _ = writeln!(out, "{}: {totals}", count(tests.len() as u64, "test"));
-    out
 }
 
 /// The line of a finding that names its tests.

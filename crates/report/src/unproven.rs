@@ -49,7 +49,7 @@ impl fmt::Display for Unproven {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a run left the accesses unordered, but ")?;
         match self {
-            Unproven::UnseenCode { places } => write!(f, "unseen code may order them: {}", listed(places)),
+            Unproven::UnseenCode { places } => write!(f, "uninstrumented code may order them: {}", listed(places)),
             Unproven::NotShown => f.write_str("the kernel may order them, or they may touch different bytes"),
             Unproven::NotRepeated => f.write_str("its schedule did not repeat"),
             Unproven::NoTime => f.write_str("a limit stopped the runs that would prove the race"),
@@ -60,12 +60,12 @@ impl fmt::Display for Unproven {
 /// The sentences for the last line of a report, each after a space. Empty if nothing was off.
 pub(crate) fn disabled_sentences(disabled: &[DisabledSearch]) -> String {
     let kinds = [
-        (SearchKind::UnorderedProofs, "Unordered proofs"),
-        (SearchKind::StaleReads, "Stale reads"),
+        (SearchKind::UnorderedProofs, "Some races cannot be proven"),
+        (SearchKind::StaleReads, "Weak memory orders were not tried"),
     ];
     let sentence = |(kind, name): (SearchKind, &str)| {
         let places = listed(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
-        (!places.is_empty()).then(|| format!(" {name} were off because of {}.", printable(&places)))
+        (!places.is_empty()).then(|| format!(" {name} because of {}.", printable(&places)))
     };
     if disabled.iter().any(|d| d.search == SearchKind::OutsideExtensions) {
         return " Races inside the Python interpreter and in other wheels are not detected.".into();

@@ -1,4 +1,4 @@
-//! The last line of a hunt's report: exhaustive, complete, checked or incomplete, the coverage reached, what is left and how to go on.
+//! The figures of a search, what it has left and how to go on. The verdict line with the published names is for JUnit.
 
 use crate::completeness::{Effort, LEAST_SCHEDULES, Remaining};
 use crate::stats::Stats;
@@ -7,19 +7,9 @@ use crate::words::count;
 
 /// The verdict line. Commands that do not hunt have none.
 pub fn line(stats: &Stats) -> Option<String> {
-    line_for_terminal(stats, true)
-}
-
-/// The verdict line; without `verbose` it does not say how edges were tested.
-pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
     let disabled = crate::unproven::disabled_sentences(&stats.disabled);
     if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
-        let rest = if verbose {
-            format!("; {}", coverage(stats, verbose))
-        } else {
-            String::new()
-        };
-        return Some(format!("exhaustive: {}{rest}", executions.all()));
+        return Some(format!("exhaustive: {}; {}", executions.all(), coverage(stats)));
     }
     if stats.complete.get() {
         let more = match stats.effort {
@@ -27,7 +17,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
             _ if disabled.is_empty() => "",
             _ => ".",
         };
-        return Some(format!("complete: {}{more}{disabled}", coverage(stats, verbose)));
+        return Some(format!("complete: {}{more}{disabled}", coverage(stats)));
     }
     if stats.remaining.is_empty() {
         return None;
@@ -36,7 +26,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
         let price = stats.price.map(|price| format!("; {}", price.words()));
         return Some(format!(
             "checked: {}{}. To search further: --require-complete, or a --budget.{disabled}",
-            coverage(stats, verbose),
+            coverage(stats),
             price.unwrap_or_default()
         ));
     }
@@ -48,7 +38,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
         }
     }
     let coverage = match has_coverage(stats) {
-        true => format!(": {}", coverage(stats, verbose)),
+        true => format!(": {}", coverage(stats)),
         false => String::new(),
     };
     let (left, advice) = (left(&stats.remaining), advice.join("; "));
@@ -58,7 +48,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
 }
 
 /// A scan and a stored report can be incomplete too, and have no figures of a search.
-pub(crate) fn has_coverage(stats: &Stats) -> bool {
+fn has_coverage(stats: &Stats) -> bool {
     let is_missing = |left: &Remaining| {
         matches!(
             left,
@@ -77,19 +67,7 @@ pub fn short(complete: bool, remaining: &[Remaining]) -> String {
     }
 }
 
-/// The verdict line of several hunts, each in one `unit` such as a program or a test.
-pub fn of_several(complete: usize, all: usize, unit: &str) -> String {
-    let hunts = count(all as u64, unit);
-    if complete == all {
-        return format!("complete: {all} of {hunts}");
-    }
-    format!(
-        "incomplete: {complete} of {hunts} complete. Left: what is listed above for the others. To go on: hunt in those \
-         with a larger --budget."
-    )
-}
-
-pub(crate) fn coverage(stats: &Stats, verbose: bool) -> String {
+pub(crate) fn coverage(stats: &Stats) -> String {
     let search = &stats.search;
     let mut parts = Vec::from_iter(stats.scenarios.map(|scenarios| scenarios.words()));
     // Without other tests, the further figures would only be those of the runs that describe the generated ones.
@@ -123,10 +101,7 @@ pub(crate) fn coverage(stats: &Stats, verbose: bool) -> String {
         (_, []) => format!("{resolved} of {candidates} resolved"),
         _ => format!("{resolved} of {candidates} resolved ({})", ways.join(", ")),
     });
-    if search.edges > 0 && !verbose {
-        let tested = search.edges_reversed + search.edges_forced;
-        parts.push(format!("{tested} of {} tested", count(search.edges.into(), "edge")));
-    } else if search.edges > 0 {
+    if search.edges > 0 {
         parts.push(format!(
             "{} of {} tested ({} reversed, {} forced, at {} of {})",
             search.edges_reversed + search.edges_forced,
@@ -184,7 +159,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::StoppedRuns { count: n } => format!("{} stopped by a limit", count(n.into(), "run")),
         Remaining::NotQuiet { .. } => "more schedules with detection".into(),
         Remaining::RandomSchedules => "further runs that look for failures".into(),
-        Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
+        Remaining::InputsNotHunted { count: n } => count(n.into(), "input"),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
         Remaining::InputLost => "what code without bitcode decides about the input".into(),
         Remaining::PathsLost { .. } => "paths that the exploration could not follow".into(),
@@ -194,7 +169,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::Mutations => "further mutations of inputs".into(),
         Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
         Remaining::StaleReads => "runs with stale atomic reads".into(),
-        Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
+        Remaining::DetectionLimit => "accesses beyond an internal limit".into(),
         Remaining::Interrupted => "what the interrupt cut off".into(),
         Remaining::FailFast => "what --fail-fast cut off".into(),
         Remaining::Error => "what an error cut off".into(),
@@ -206,7 +181,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         }
         Remaining::UnfinishedTests { count: n } => count(n.into(), "unfinished test"),
         Remaining::UnrepeatableTests { count: n } => format!("{} that cannot be repeated", count(n.into(), "test")),
-        Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
+        Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "possible race")),
         Remaining::NoPassingRun => "a run that passes".into(),
         Remaining::UnprovenFailures { count: n } => format!("{} not proven", count(n.into(), "failure")),
         Remaining::TooFewThreads { count: n } => format!("{} in too few threads", count(n.into(), "test")),
@@ -220,7 +195,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
             format!("{} whose output varies and was not checked", count(n.into(), "test"))
         }
         Remaining::UncontrolledExec => "what the program does after exec".into(),
-        Remaining::Executions => "further executions".into(),
+        Remaining::Executions => "further schedules".into(),
         Remaining::Scenarios => "further scenarios".into(),
         Remaining::ScenariosAfterFinding => "the scenarios after the finding".into(),
         Remaining::FailingScenarios { count: n } => format!("{} whose serial runs fail", count(n.into(), "scenario")),
@@ -228,8 +203,8 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
             format!("{} whose failure or race is not proven", count(n.into(), "scenario"))
         }
         Remaining::BlockedOperations { count: n } => format!("{} that stayed blocked", count(n.into(), "operation")),
-        Remaining::NotExhaustive { count: 1 } => "the executions that require-exhaustive demands".into(),
-        Remaining::NotExhaustive { count: n } => format!("the executions that require-exhaustive demands of {n} tests"),
+        Remaining::NotExhaustive { count: 1 } => "the schedules that require-exhaustive demands".into(),
+        Remaining::NotExhaustive { count: n } => format!("the schedules that require-exhaustive demands of {n} tests"),
     };
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
@@ -250,9 +225,11 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",
         Remaining::TestsNotExecuted { .. } => "correct the commands that select no test case",
         Remaining::UnfinishedTests { .. } => "run those tests again",
-        Remaining::UnrepeatableTests { .. } => "hunt in those programs by themselves, or skip them in deadheat.toml",
+        Remaining::UnrepeatableTests { .. } => {
+            "run `deadheat hunt` on each of those programs, or skip them in deadheat.toml"
+        }
         Remaining::UnprovenRaces { .. } => {
-            "see why each is not proven; if that is unseen code, build it with deadheat or annotate it"
+            "see why each is not proven; if that is uninstrumented code, build it with deadheat or annotate it"
         }
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
         Remaining::TooFewThreads { .. } => "make those tests safe to run in threads, or skip them in deadheat.toml",
@@ -270,7 +247,7 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UnprovenScenarios { .. } => "run the test again with another --seed",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
-        _ if has(Remaining::FailFast) => "hunt without --fail-fast",
+        _ if has(Remaining::FailFast) => "leave out --fail-fast",
         Remaining::NoPassingRun => "fix the failure or the program's arguments; --check can accept another exit status",
         Remaining::UnprovenFailures { .. } => "replay the runs that the notes name",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
@@ -290,10 +267,10 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::NotExhaustive { .. } => "use --effort exhaustive",
         // The search has ended by itself: it leaves some edges after a finding, and those that it could not reach again.
         Remaining::UntestedEdges { .. } if !is_cut && stats.price.is_none() => {
-            "fix any finding, and hunt again with another --seed"
+            "fix any finding, and run the command again with another --seed"
         }
         _ if is_out_of_runs => "raise --runs, or use --budget instead",
-        _ => "hunt again with a larger --budget",
+        _ => "run the command again with a larger --budget",
     }
 }
 
@@ -339,13 +316,13 @@ mod tests {
         ];
         let text = line(&hunt(remaining.clone())).unwrap();
         assert!(text.starts_with("incomplete: 10 of 12 candidates resolved"), "{text}");
-        let end = "Left: 2 candidates without all directed tries, 1 input not hunted. To go on: hunt again with a larger --budget.";
+        let end = "Left: 2 candidates without all directed tries, 1 input. To go on: run the command again with a larger --budget.";
         assert!(text.ends_with(end), "{text}");
         remaining.push(Remaining::FailFast);
         assert!(
             line(&hunt(remaining))
                 .unwrap()
-                .ends_with("To go on: hunt without --fail-fast.")
+                .ends_with("To go on: leave out --fail-fast.")
         );
     }
 
@@ -360,7 +337,7 @@ mod tests {
         let mut suite = hunt(vec![edges]);
         assert!(next_step(edges, &suite).contains("another --seed"));
         suite.search.ended_by_budget = 1;
-        assert_eq!(next_step(edges, &suite), "hunt again with a larger --budget");
+        assert_eq!(next_step(edges, &suite), "run the command again with a larger --budget");
         (suite.search.ended_by_budget, suite.search.ended_by_runs) = (0, 1);
         assert!(next_step(edges, &suite).starts_with("raise --runs"));
     }

@@ -7,12 +7,13 @@ pub use comparison::Comparison;
 pub use obstacle::{Failure, Obstacle, entered_functions, newly_hidden};
 
 use crate::completeness::Remaining;
+use crate::conclusion::{self, Overall};
+use crate::exit;
 use crate::finding::Finding;
 use crate::notice::Notice;
 use crate::reading::printable;
 use crate::stats::Stats;
 use crate::words::{self, count};
-use crate::{exit, verdict};
 use deadheat_model::FindingKind;
 use serde::Serialize;
 use std::fmt::Write;
@@ -144,9 +145,8 @@ impl Verification {
             (hits, tries) => format!("in {} of {}", hits.max(1), count(tries.max(1).into(), "run")),
         };
         let missed = format!(
-            "not reproduced in {} ({} search); before, it showed {frequency}",
-            count(self.stats.runs, "run"),
-            if self.complete { "complete" } else { "INCOMPLETE" },
+            "not reproduced in {}; before, it showed {frequency}",
+            count(self.stats.runs, "run")
         );
         let _ = match (self.answer, &self.reason) {
             (Answer::Unchanged, _) => writeln!(
@@ -154,7 +154,10 @@ impl Verification {
                 "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
             ),
             (Answer::StillThere, _) => writeln!(text, "{id}: still there"),
-            (Answer::FailsAlways, _) => writeln!(text, "{id}: not fixed: the program now fails in every baseline run"),
+            (Answer::FailsAlways, _) => writeln!(
+                text,
+                "{id}: not fixed: the program now fails under the default schedule"
+            ),
             (Answer::Replaced, _) => writeln!(text, "{id}: {missed}. But the new build has a new finding"),
             (Answer::NotReproduced, _) => writeln!(text, "{id}: {missed}\n{}", self.coverage()),
             (Answer::NotRun, Some(reason)) => writeln!(text, "{id}: not verified: {reason}"),
@@ -193,23 +196,37 @@ impl Verification {
         lacks_only_depth && record.is_some_and(|record| record.has_had_share)
     }
 
-    /// How far the search got, and how to go on if it is incomplete.
+    /// How far the search got, and how to go on.
     fn coverage(&self) -> String {
+        let stats = &self.stats;
         match &self.hidden_by {
             Some(other) => {
-                format!("incomplete: the search for failures stopped at {other}. Fix that, then verify again.")
+                format!("not fully checked: the search for failures stopped at {other}. Fix that, then verify again.")
             }
-            None if self.has_had_price() => {
-                "checked: the test is long, so its search had the default budget of `deadheat test`. \
-                To search further, pass a --budget."
+            None if self.has_had_price() => format!(
+                "passed: the test is long, so it had only {}. To try more, pass a --budget.",
+                count(stats.schedules.into(), "schedule")
+            ),
+            None if stats.complete.get() && !self.complete => {
+                "not fully checked: some locks and atomics were not tried in both orders. Verify with a smaller input."
                     .into()
             }
-            None if self.stats.complete.get() && !self.complete => {
-                "incomplete: some locks and atomics got no directed runs. Verify with a smaller input.".into()
+            None if !stats.complete.get() && stats.remaining.is_empty() => {
+                "not fully checked: only its own statements and schedule were tried. Verify with a larger --budget."
+                    .into()
             }
-            None => verdict::line(&self.stats).unwrap_or_else(|| {
-                "incomplete: only its own statements and schedule were tried. Verify with a larger --budget.".into()
-            }),
+            None => {
+                let result = if self.complete {
+                    Overall::Passed
+                } else {
+                    Overall::NotFullyChecked
+                };
+                format!(
+                    "{}: deadheat found no new bug{}",
+                    result.words(),
+                    conclusion::depth(stats)
+                )
+            }
         }
     }
 }

@@ -131,7 +131,22 @@ pub fn part(kind: MisuseKind) -> &'static str {
     }
 }
 
-/// A verdict, for people.
+/// What a finding with this verdict is, for people.
+pub fn class(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Suspected => "unproven",
+        Verdict::Timing => "timing assumption",
+        Verdict::Real | Verdict::Harmful => "bug",
+    }
+}
+
+/// The beginning of a finding's title, such as `F1 bug`.
+pub fn label(finding: &Finding) -> String {
+    let remark = if finding.verdict == Verdict::Real { " (no failure seen)" } else { "" };
+    format!("{} {}{remark}", finding.id, class(finding.verdict))
+}
+
+/// The published name of a verdict, as in JSON and in `--fail-on`.
 pub fn verdict(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Suspected => "suspected",

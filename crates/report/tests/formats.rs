@@ -79,8 +79,8 @@ fn real_findings_come_first_and_suspected_ones_only_on_request() {
     let ids: Vec<&str> = report.findings.iter().map(|f| f.id.as_str()).collect();
     assert_eq!(ids, ["F2", "F3", "F1"]);
     let plain = |suspected| strip(&text(Format::Human, suspected));
-    assert!(!plain(false).contains("F1 suspected") && plain(false).contains("1 suspected (--suspected lists them)"));
-    assert!(plain(true).contains("F1 suspected"));
+    assert!(!plain(false).contains("F1 unproven") && plain(false).contains("1 unproven (--suspected lists them)"));
+    assert!(plain(true).contains("F1 unproven"));
 }
 
 /// Text without ANSI sequences.
@@ -96,7 +96,7 @@ fn strip(text: &str) -> String {
 fn the_text_says_what_a_reader_asks() {
     let plain = strip(&text(Format::Human, false));
     for wanted in [
-        "F2 harmful data race on global `account[3].balance`",
+        "F2 bug: data race on global `account[3].balance`",
         "bank.c:14:17",
         "thread T1 reads 4 bytes",
         "thread T2 writes 4 bytes",
@@ -105,9 +105,9 @@ fn the_text_says_what_a_reader_asks() {
         "if thread T1's read goes first: the program exits with status 0 (the memory held 0 before, 1 after both)",
         "failed assertion: Assertion `total == 100' failed.",
         "reproduced in 19 of 20 runs",
-        "again: deadheat replay F2",
+        "replay: deadheat replay F2",
         "waits for mutex `b`, which thread T2 holds; holding mutex `a`",
-        "2 real, of these 2 harmful",
+        "2 bugs",
         "note: `ptrace` is not modelled",
     ] {
         assert!(plain.contains(wanted), "missing: {wanted}\n{plain}");
@@ -131,12 +131,12 @@ fn findings_of_one_cause_are_told_in_full_once() {
     let plain = strip(&write(&report, Format::Human, &options));
     assert!(
         plain.contains("of the same cause")
-            && plain.contains("3 real")
+            && plain.contains("3 bugs")
             && plain.contains("F9 in the same functions"),
         "{plain}"
     );
     assert!(
-        !plain.contains("F9 harmful data race") && plain.contains("F10 harmful data race"),
+        !plain.contains("F9 bug: data race") && plain.contains("F10 bug: data race"),
         "{plain}"
     );
 }
@@ -303,7 +303,7 @@ fn an_unproven_race_is_only_counted_beside_a_proven_bug() {
     let suspected = report.findings.iter_mut().find(|f| f.verdict == Verdict::Suspected);
     suspected.unwrap().unproven = Some(deadheat_report::unproven::Unproven::NotShown);
     let text = write(&report, Format::Human, &Options::default());
-    assert!(text.contains("1 suspected (--suspected lists them)") && !text.contains("F1 "), "{text}");
+    assert!(text.contains("1 unproven (--suspected lists them)") && !text.contains("F1 "), "{text}");
     report.findings.retain(|f| f.verdict == Verdict::Suspected);
     assert!(write(&report, Format::Human, &Options::default()).contains("not proven"));
 }

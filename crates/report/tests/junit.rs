@@ -82,7 +82,7 @@ fn a_reason_does_not_hide_why_a_test_is_incomplete() {
         ],
         ..TestResult::default()
     };
-    let why = "no cause was found; left: 1 unordered race not proven";
+    let why = "no cause was found; not checked: 1 possible race not proven";
     assert!(test.line().ends_with(&format!("{why})")), "{}", test.line());
     assert!(junit(&suite(test)).contains(why));
 }
@@ -117,7 +117,7 @@ fn a_timing_finding_fails_its_test_only_on_request() {
     report.findings.push(finding);
     report.link_tests();
     let test = &report.tests[0];
-    assert!(test.status.has_passed() && test.line().ends_with(&format!("(timing: {id})")));
+    assert!(test.status.has_passed() && test.line().ends_with(&format!("(timing assumption: {id})")));
     for (least, fails) in [
         (Verdict::Real, false),
         (Verdict::Timing, true),

@@ -35,13 +35,11 @@ impl State {
         })
     }
 
-    /// The line fits beside the bar on a terminal of 80 columns. It leaves out the price's seconds, which are no estimate of time.
+    /// The progress of the suite, short enough to fit beside the bar on a terminal of 80 columns.
     fn line(&self) -> String {
-        let spent = |price: Price| format!("{:.0} % of the price, ", 100.0 * price.spent_seconds / price.seconds);
-        let spent = self.price().map(spent).unwrap_or_default();
         let tests = count(self.tests as u64, "test");
         let findings = count(self.findings.len() as u64, "finding");
-        format!("{} of {tests} done, {spent}{findings}", self.done)
+        format!("{} of {tests} done, {findings}", self.done)
     }
 
     /// The line for a log. It names the running tests, since one of them may be why nothing else changes.
@@ -123,8 +121,9 @@ impl SuiteProgress {
     /// Says how much CPU time the suite should take, whose search has this many tests.
     pub fn expect(&self, tests: usize, time: Duration) {
         let (tests, seconds) = (count(tests as u64, "threaded test"), time.as_secs_f64().ceil());
-        let line =
-            format!("deadheat: searching {tests}; the suite should take about {seconds} s of CPU time, plus proofs\n");
+        let line = format!(
+            "deadheat: searching {tests}; the suite should take about {seconds} s of CPU time, plus the time to reproduce any bugs\n"
+        );
         if self.may_log {
             // A closed pipe must not end the suite.
             self.suspend(|| drop(std::io::stderr().write_all(line.as_bytes())));
@@ -171,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_has_the_tests_the_price_and_each_finding_once() {
+    fn the_line_has_the_tests_and_each_finding_once() {
         let progress = SuiteProgress::new(3, 5 * SECOND, true, false);
         [true, true, false]
             .into_iter()
@@ -181,7 +180,7 @@ mod tests {
         progress.start("slow");
         assert_eq!(
             lock(&progress.state).log_line(LOG_INTERVAL),
-            "deadheat: after 25 s, 2 of 3 tests done, 24 % of the price, 1 finding; running slow\n"
+            "deadheat: after 25 s, 2 of 3 tests done, 1 finding; running slow\n"
         );
     }
 }

@@ -242,7 +242,7 @@ mod tests {
         std::fs::remove_file(directory.path().join(NAMES)).unwrap();
         for tests in [read, store.tests().unwrap()] {
             let [test] = &tests[..] else { panic!("{tests:?}") };
-            assert_eq!((test.result.status.words(), test.unfinished), ("clean", false));
+            assert_eq!((test.result.status.published_name(), test.unfinished), ("clean", false));
             assert_eq!((test.program, test.input, &*test.left_out[0]), (1, Some(2), "x"));
         }
     }

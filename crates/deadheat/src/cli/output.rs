@@ -68,6 +68,8 @@ pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage
         coverage,
         trouble: hunt.trouble.clone(),
         replay_commands: replay_commands(&hunt.report),
+        require_complete: completeness.require_complete,
+        require_exhaustive: completeness.require_exhaustive,
         ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     conclude(hunt, output, completeness, &options)
@@ -78,6 +80,8 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
     let options = format::Options {
         tests_printed,
         replay_commands: replay_commands(&hunt.report),
+        require_complete: completeness.require_complete,
+        require_exhaustive: completeness.require_exhaustive,
         ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     conclude(hunt, output, completeness, &options)
@@ -87,6 +91,8 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
 pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit: Option<&Path>) -> ExitCode {
     let options = format::Options {
         replay_commands: replay_commands(&hunt.report),
+        require_complete: completeness.require_complete,
+        require_exhaustive: completeness.require_exhaustive,
         ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     list_kept_variables(hunt.store.as_deref(), output);

@@ -59,10 +59,10 @@ Examples:
 Without a PATH, the current directory may also have the sources of a CMake, Meson, Make or
 Python project. deadheat builds a copy of it, and `deadheat verify` builds that again.
 
-Each test case is hunted by itself, and a test that starts no thread costs one run. A test
-ends as clean, checked, findings, incomplete, failed by itself, single-threaded or skipped.
-By default, a suite costs at most twice its detection pass, 0.15 s for each threaded test,
-and 5 s, plus proofs. A test that has had its share of that price is checked.
+Each test case is searched by itself, and a test that starts no thread costs one run. A test
+passes, fails, is skipped, or could not be checked. A pass says how many schedules were tried.
+After the first run of each test, deadheat prints the CPU time that it expects the suite to take.
+Reproducing bugs takes extra time.
 deadheat.toml holds defaults and per-test overrides.
 
 Exit status: 0 every test passed and no bug was found, 1 a bug was proven or a race was
@@ -102,8 +102,8 @@ pub struct Test {
 /// The options that `deadheat test` and `cargo deadheat test` share.
 #[derive(Debug, Args)]
 pub struct TestOptions {
-    /// Maximum time for each test's search, after its first run and the proofs of what that showed. It replaces the suite's price. Where there
-    /// is no price, the default is 10s
+    /// Maximum time for each test's search, after its first run and the proofs of what that showed. It replaces the suite's default
+    /// budget. With --require-complete or a higher effort, the default is 10s
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     budget: Option<Duration>,
     /// Maximum time for the suite, without building. Every threaded test is first checked for races; the rest goes first to the

@@ -156,7 +156,10 @@ fn the_last_line_leads_to_commands_that_find_the_store_of_a_suite() {
         &[": deadheat proved 1 bug ", "Fix F1, and check the fix with"],
     );
     assert!(!place.join(".deadheat").exists());
-    assert_has(&run(&["report", "f1"]).1, &["F1 real data race", "95 % confidence"]);
+    assert_has(
+        &run(&["report", "f1"]).1,
+        &["F1 bug (no failure seen): data race", "95 % confidence"],
+    );
     assert_has(&run(&["report", "F9"]).1, &["there is no finding F9"]);
     assert_eq!([run(&["replay", "F1"]).0, run(&["verify", "F1"]).0], [0, 1]);
 }
@@ -200,7 +203,7 @@ fn findings_are_numbered_in_the_order_of_the_report() {
     place.build("late_crash", include_str!("late_crash.c"));
     let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--", "./late_crash"]);
     assert!(report.starts_with("F1 harmful"), "{report}");
-    assert_has(&report, &["\nF2 real data race"]);
+    assert_has(&report, &["\nF2 bug (no failure seen): data race"]);
     assert_has(&place.run(&["report"]).1, &["\nF1 harmful"]);
     assert_has(&place.run(&["replay", "F1"]).1, &["F1: abort", "repeated exactly"]);
 }
@@ -247,7 +250,7 @@ fn a_lock_that_leaves_the_failure_is_not_recommended() {
     // The program also has an atomicity violation between two calls of `next`, with advice of its own.
     let race = report.split("\nF2 ").next().unwrap();
     assert!(
-        race.contains("F1 harmful data race") && advice(race).is_empty(),
+        race.contains("F1 bug: data race") && advice(race).is_empty(),
         "{report}"
     );
 }
@@ -300,7 +303,7 @@ fn no_ordering_is_recommended_for_a_value_that_the_load_has_passed_over() {
     place.build_with("cc", "p.c", source, &["-O1"]);
     let (_, report) = place.run(&["hunt", "--budget", "10m", "./p"]);
     assert!(
-        report.contains("F1 real") && !report.contains("acquire ordering"),
+        report.contains("F1 bug (no failure seen)") && !report.contains("acquire ordering"),
         "{report}"
     );
 }
@@ -359,7 +362,7 @@ fn advice_for_rust_names_all_loads_and_no_lock_that_both_threads_read() {
     let source = include_str!("../../../../cases/rust/rwlock/writes_as_reader.rs");
     let report = hunt("readers", "-Copt-level=2", source);
     assert!(
-        report.contains("F1 real") && !report.contains("hold it there"),
+        report.contains("F1 bug (no failure seen)") && !report.contains("hold it there"),
         "{report}"
     );
 }

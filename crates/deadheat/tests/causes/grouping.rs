@@ -30,11 +30,8 @@ fn each_bug_is_one_finding() {
         );
     }
     let (_, text) = place.run(&["report", "--store", "queue"]);
-    assert!(
-        text.contains("\n1 real") && text.contains("of the same cause"),
-        "{text}"
-    );
-    assert_eq!(text.matches("again: deadheat replay").count(), 1, "{text}");
+    assert!(text.contains("\n1 bug") && text.contains("of the same cause"), "{text}");
+    assert_eq!(text.matches("replay: deadheat replay").count(), 1, "{text}");
 }
 
 #[test]
@@ -180,5 +177,5 @@ fn a_suspected_finding_that_fails_the_run_is_listed() {
     place.build("bugs", BUGS);
     place.run(&["detect", "--", "./bugs", "line"]);
     let (status, output) = place.run(&["report", "--fail-on", "suspected"]);
-    assert!(status == 1 && output.contains("F1 suspected data race"), "{output}");
+    assert!(status == 1 && output.contains("F1 unproven: data race"), "{output}");
 }

@@ -131,8 +131,9 @@ fn fill(name: &str, moments: u64) {
             for (name, status) in STATUSES {
                 let line = report.lines().find(|line| line.contains(&format!("s] {name}")));
                 let line = line.unwrap_or_else(|| panic!("{context}: no {name} in {report}"));
-                let printed = line.split_whitespace().next().unwrap();
-                assert!([status, "incomplete"].contains(&printed), "{context}: {line}");
+                let printed = line.split('[').next().unwrap().trim();
+                let result = if status == "findings" { "failed" } else { "passed" };
+                assert!([result, "not checked"].contains(&printed), "{context}: {line}");
             }
             faults.project.assert_replays(&report);
             let unstored = report

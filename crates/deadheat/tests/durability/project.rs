@@ -74,7 +74,7 @@ impl Project {
         let headings = report
             .lines()
             .filter(|line| line.starts_with('F') && line.contains("data race on"));
-        let commands: Vec<&str> = report.lines().filter_map(|l| l.strip_prefix("  again: ")).collect();
+        let commands: Vec<&str> = report.lines().filter_map(|l| l.strip_prefix("  replay: ")).collect();
         let ids: BTreeSet<_> = headings.clone().map(|line| line.split(' ').next()).collect();
         assert_eq!(ids.len(), commands.len(), "ids must be unique: {report}");
         for (heading, command) in headings.zip(commands) {

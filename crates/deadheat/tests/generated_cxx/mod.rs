@@ -18,18 +18,18 @@ const FAULTS: [(&str, &[&str]); 9] = [
             ".scenario(\"increment() | increment() [get()]\")\n        .run();",
         ],
     ),
-    ("LostWakeUp", &["harmful lost wakeup", "wait(), does not return"]),
+    ("LostWakeUp", &["bug: lost wakeup", "wait(), does not return"]),
     ("Leak", &["harmful leak", "`.may_leak()`"]),
     ("DoubleDestruction", &["a payload is destroyed twice"]),
     ("WrongModel", &["harmful linearizability violation"]),
     ("BrokenInvariant", &["the invariant `small` does not hold"]),
     ("WakesOneWaiter", &["should have woken", "`.may_block(\"take\")`"]),
-    ("TwoPermits", &["harmful lost wakeup", "acquire(), does not return"]),
+    ("TwoPermits", &["bug: lost wakeup", "acquire(), does not return"]),
     (
         "TwoCauses",
         &[
             "made by unlimited",
-            "2 real",
+            "2 bugs",
             "need not be atomic, add `.ignore_result(\"is_busy\")`",
         ],
     ),
@@ -63,7 +63,7 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
     let (status, report) = place.run(&[&named[..], &["--require-exhaustive"]].concat());
     assert!(status == 3 && report.contains("depend on thread numbers"), "{report}");
     assert!(
-        !report.contains("1 exhaustive") && !report.contains("1 of them"),
+        !report.contains("1 in every schedule") && !report.contains("1 of them"),
         "{report}"
     );
 
@@ -83,7 +83,7 @@ fn correct_structures_are_clean_and_each_bug_is_found() {
 
     // A race is found behind one that is reported, and behind one that is suppressed.
     place.write("known.supp", "race:TwoRaces::count\n");
-    for (options, count) in [(&[][..], "2 real"), (&["--suppressions", "known.supp"], "1 real")] {
+    for (options, count) in [(&[][..], "2 bugs"), (&["--suppressions", "known.supp"], "1 bug")] {
         let common = [
             "test",
             "./structures",

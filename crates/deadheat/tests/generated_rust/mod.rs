@@ -17,12 +17,12 @@ const FAULTS: [(&str, &[&str]); 11] = [
         ],
     ),
     ("contended", &["`.may_fail(\"try_increment\", \"false\")`"]),
-    ("lost_wake_up", &["harmful lost wakeup", "does not return"]),
+    ("lost_wake_up", &["bug: lost wakeup", "does not return"]),
     ("leak", &["harmful leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
-    ("two_permits", &["harmful lost wakeup", "acquire(), does not return"]),
+    ("two_permits", &["bug: lost wakeup", "acquire(), does not return"]),
     (
         "forgotten_waiter",
-        &["harmful lost wakeup", "lock.await(), does not return"],
+        &["bug: lost wakeup", "lock.await(), does not return"],
     ),
     ("one_of_many_lookups", &["get_27() -> Some(0)"]),
     (
@@ -197,7 +197,7 @@ fn each_bug_is_found(place: &Place) {
         ],
     );
     // The third finding is that `get` is not atomic.
-    for part in ["increment() | increment()", "add_two() | add_two()", "3 real"] {
+    for part in ["increment() | increment()", "add_two() | add_two()", "3 bugs"] {
         assert!(report.contains(part), "{report}");
     }
     assert!(
@@ -215,24 +215,24 @@ fn each_bug_is_found(place: &Place) {
     for name in ["never_returns", "named_never_returns"] {
         let (_, report) = test(name, "quick");
         assert!(
-            report.contains("1 incomplete") && report.contains("no call of `push` returned"),
+            report.contains("1 could not be checked") && report.contains("no call of `push` returned"),
             "{report}"
         );
     }
     for name in ["hangs_in_some_states", "named_hangs_in_some_states"] {
         let (_, report) = test(name, "quick");
         assert!(
-            report.contains("1 incomplete") && report.contains("`trim` blocks in a serial run of"),
+            report.contains("1 could not be checked") && report.contains("`trim` blocks in a serial run of"),
             "{report}"
         );
     }
     for name in ["may_never_return", "waits_with_a_lock"] {
         let (_, report) = test(name, "quick");
-        assert!(report.contains("1 clean"), "{report}");
+        assert!(report.contains("1 passed"), "{report}");
     }
     let (_, report) = test("serial_panic", "quick");
     assert!(
-        report.contains("1 failed by itself") && report.contains("`pop()` panics: it is empty"),
+        report.contains("1 failed (1 without a change of schedule)") && report.contains("`pop()` panics: it is empty"),
         "{report}"
     );
 }

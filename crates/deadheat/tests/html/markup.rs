@@ -102,16 +102,16 @@ fn the_page_loads_nothing_and_every_link_has_one_target() {
 }
 
 #[test]
-fn only_a_complete_hunt_without_findings_looks_clean() {
+fn an_interrupted_hunt_does_not_look_like_a_pass() {
     let mut report = Report {
         findings: Vec::new(),
         ..RACE.clone()
     };
     assert!(report.stats.complete.get());
-    assert!(page(&report).contains("<span class=\"pill clean\">"));
+    assert!(page(&report).contains("<span class=\"pill passing\">"));
     report.stats.leave(Remaining::Interrupted);
     let page = page(&report);
-    assert!(!page.contains("pill clean") && page.contains("<span class=\"pill incomplete\">"));
+    assert!(!page.contains("pill passing") && page.contains("<span class=\"pill incomplete\">"));
 }
 
 #[test]

@@ -31,10 +31,10 @@ fn glib() {
     let report = report("cc", "glib.c", include_str!("glib.c"), "glib-2.0");
     let parts = [
         "5 tests: ",
-        "1 with findings, 1 single-threaded, 1 skipped",
+        "1 passed (1 without threads), 1 failed, 1 skipped",
         "in test /locks/swapped",
         "waits for lock `first`",
-        "\n1 real",
+        "\n1 bug",
     ];
     assert_has(&report, &parts);
     assert!(!report.contains("different schedules"), "{report}");
@@ -46,10 +46,10 @@ fn qt() {
     let report = report("c++", "qt.cpp", include_str!("qt.cpp"), "Qt5Test");
     let parts = [
         "3 tests: ",
-        "1 with findings",
+        "1 failed",
         "in test Locks::swapped",
-        "harmful deadlock",
-        "\n1 real",
+        "bug: deadlock",
+        "\n1 bug",
     ];
     assert_has(&report, &parts);
 }
@@ -66,5 +66,5 @@ int main(void) {
 }
 ";
     let report = report("cc", "again.c", source, "glib-2.0");
-    assert_has(&report, &["harmful deadlock", "waits in `g_mutex_lock`"]);
+    assert_has(&report, &["bug: deadlock", "waits in `g_mutex_lock`"]);
 }

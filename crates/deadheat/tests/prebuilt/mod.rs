@@ -59,7 +59,7 @@ fn correct_programs_are_complete_and_only_the_entered_library_is_named() {
     let place = project("prebuilt-correct");
     for mode in ["mutexes", "spin-locks", "hand-off", "cycles"] {
         let (status, report) = hunt(&place, &[mode]);
-        assert_has(&report, &["\ncomplete: ", "libsync.so"]);
+        assert_has(&report, &["\npassed: ", "libsync.so"]);
         assert!(
             status == 0 && !report.contains("libidle") && !report.contains("F1"),
             "{report}"
@@ -73,12 +73,12 @@ fn a_deadlock_names_the_call_the_lock_and_its_holder() {
     let holder = "thread T1 waits for lock `first`, which the main thread holds";
     assert_has(
         &hunt(&place, &["Mutexes"]).1,
-        &["harmful deadlock", holder, "inside `mutex_lock`"],
+        &["bug: deadlock", holder, "inside `mutex_lock`"],
     );
     let (_, report) = place.run(&["hunt", "--budget", "10m", "--fail-fast", "--", "./program", "Sleeping"]);
     assert_has(
         &report,
-        &["harmful deadlock", "waits for lock `first`, which thread T1 holds"],
+        &["bug: deadlock", "waits for lock `first`, which thread T1 holds"],
     );
 }
 
@@ -87,7 +87,7 @@ fn an_access_after_an_unlock_races_with_one_under_the_lock() {
     let place = project("prebuilt-races");
     for mode in ["Race", "Unlocked"] {
         let parts = [
-            "real data race on global `data`",
+            "bug (no failure seen): data race on global `data`",
             "holding lock `first`",
             "holding no lock",
         ];
@@ -107,7 +107,7 @@ fn rewritten_code_computes_the_same_with_no_cache_a_full_one_or_a_damaged_one() 
     let native = text(&Command::new(place.join("program")).arg("x").output().unwrap());
     let check = || {
         let (status, report) = hunt(&place, &["x", native.trim()]);
-        assert!(status == 0 && report.contains("\ncomplete: "), "{report}");
+        assert!(status == 0 && report.contains("\npassed: "), "{report}");
     };
     check();
     check();
@@ -132,14 +132,19 @@ fn rewritten_code_computes_the_same_with_no_cache_a_full_one_or_a_damaged_one() 
 
 #[test]
 fn a_pair_that_only_plain_stores_of_the_library_order_is_counted() {
-    let (_, report) = hunt(&project("prebuilt-counted"), &["hand-off"]);
-    assert_has(&report, &["1 suspected", "(1 that a prebuilt library may order)"]);
+    let options = ["hunt", "--verbose", "--budget=10m", "--", "./program", "hand-off"];
+    let (_, report) = project("prebuilt-counted").run(&options);
+    assert_has(&report, &["1 unproven", "(1 that a prebuilt library may order)"]);
 }
 
 #[test]
 fn a_library_without_unwind_tables_stays_unseen_code() {
     let place = project_with("prebuilt-no-tables", &["-fno-asynchronous-unwind-tables"]);
-    let parts = ["uninstrumented libraries", "unseen code may order them", "\nincomplete"];
+    let parts = [
+        "uninstrumented libraries",
+        "uninstrumented code may order them",
+        "\nnot fully checked",
+    ];
     assert_has(&hunt(&place, &["hand-off"]).1, &parts);
 }
 
@@ -176,10 +181,14 @@ fn one_race_among_many_hand_offs_of_the_library_is_proven_within_the_price() {
     let flags = ["-O1", "-L.", "-Wl,-rpath,$ORIGIN", "-lsync"];
     place.build_with("cc", "many.c", include_str!("many.c"), &flags);
     for arguments in [&[][..], &["--", "late"]] {
-        let (_, report) = place.run(&[&["test", "--no-reuse", "./many"], arguments].concat());
+        let (_, report) = place.run(&[&["test", "--verbose", "--no-reuse", "./many"], arguments].concat());
         assert_has(
             &report,
-            &["real data race on global `unguarded`", "\n1 real", "\nchecked: "],
+            &[
+                "bug (no failure seen): data race on global `unguarded`",
+                "\n1 bug",
+                "% of the price",
+            ],
         );
     }
 }
@@ -188,7 +197,7 @@ fn one_race_among_many_hand_offs_of_the_library_is_proven_within_the_price() {
 fn a_thread_that_yields_between_locks_of_the_library_does_not_seem_to_hang() {
     let place = project("prebuilt-yields");
     let (_, report) = place.run(&["test", "--effort=quick", "./program", "--", "yields"]);
-    assert_has(&report, &["1 test: 1 clean"]);
+    assert_has(&report, &["1 test: 1 passed"]);
 }
 
 #[test]
@@ -198,7 +207,7 @@ fn the_few_tries_of_a_quick_test_allow_for_event_loops_and_timed_stress() {
     place.build_with("cc", "timed.c", include_str!("timed.c"), &flags);
     for mode in ["event-loop", "stress"] {
         let (_, report) = place.run(&["test", "--effort=quick", "--budget=10m", "./timed", "--", mode]);
-        assert_has(&report, &["real data race on global `unguarded`"]);
+        assert_has(&report, &["bug (no failure seen): data race on global `unguarded`"]);
     }
 }
 
@@ -207,13 +216,13 @@ fn one_run_predicts_an_inversion_of_the_locks_of_the_library() {
     let place = project("prebuilt-inversions");
     let quick = |mode| {
         place
-            .run(&["test", "--effort=quick", "--budget=10m", "./program", "--", mode])
+            .run(&["test", "-v", "--effort=quick", "--budget=10m", "./program", "--", mode])
             .1
     };
     for mode in ["Mutexes", "Beside a POSIX mutex"] {
-        assert_has(&quick(mode), &["harmful deadlock", "waits for lock `first`"]);
+        assert_has(&quick(mode), &["bug: deadlock", "waits for lock `first`"]);
     }
-    assert_has(&quick("mutexes"), &["1 test: 1 clean", "no candidates"]);
+    assert_has(&quick("mutexes"), &["1 test: 1 passed", "no candidates"]);
 }
 
 /// The reports of `deadheat test` on these modes of `distant.c`.
@@ -256,13 +265,13 @@ fn a_free_by_the_library_races_with_an_access_of_the_program() {
             "thread T1 frees",
         ],
     );
-    assert_has(&locked, &["1 test: 1 clean"]);
+    assert_has(&locked, &["1 test: 1 passed"]);
 }
 
 #[test]
 fn a_reference_count_of_the_library_does_not_hide_a_distant_race() {
     let [report] = distant("prebuilt-references", "quick", ["References"]);
-    assert_has(&report, &["real data race on global `is_playing`"]);
+    assert_has(&report, &["bug (no failure seen): data race on global `is_playing`"]);
 }
 
 #[test]
@@ -270,6 +279,9 @@ fn a_pair_that_only_follows_from_another_race_is_proven() {
     let [report] = distant("prebuilt-follows", "normal", ["Follows"]);
     assert_has(
         &report,
-        &["real data race on global `value`", "real  write at distant.c:15:"],
+        &[
+            "bug (no failure seen): data race on global `value`",
+            "bug (no failure seen)  write at distant.c:15:",
+        ],
     );
 }

@@ -53,7 +53,7 @@ fn the_guide_leads_to_a_verified_fix() {
             "test_banana",
             "test_letters.py:5",
             "Races inside the Python interpreter and in other wheels are not detected",
-            "1 real, of these 1 harmful",
+            "\n1 bug",
             "repeated exactly",
             "F1: not reproduced",
         ],
@@ -272,10 +272,10 @@ fn threads_are_used_under_any_settings_or_dropped_with_a_reason() {
     assert_has(
         &quick_lines(&place, settings),
         &[
-            "findings test_threads.py::test_with_a_method_named_collect",
-            "findings test_threads.py::Case::test_of_unittest",
-            "incomplete test_threads.py::test_collects_garbage (--threads does not apply, because it uses gc.collect)",
-            "6 tests: 3 clean, 2 with findings, 1 incomplete",
+            "failed test_threads.py::test_with_a_method_named_collect",
+            "failed test_threads.py::Case::test_of_unittest",
+            "not checked test_threads.py::test_collects_garbage (--threads does not apply, because it uses gc.collect)",
+            "6 tests: 3 passed, 2 failed, 1 could not be checked",
         ],
     );
 }

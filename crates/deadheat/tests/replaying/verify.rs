@@ -40,7 +40,7 @@ fn expect_still_there(place: &Place) {
 fn expect_fixed(place: &Place) -> String {
     let answer = expect(place, 0, &format!("verify F1 {EFFORT}"));
     assert!(
-        answer.contains("F1: not reproduced in ") && answer.contains("(complete search); before, it showed "),
+        answer.contains("F1: not reproduced in ") && answer.contains("\npassed: deadheat found no new bug in "),
         "{answer}"
     );
     answer

@@ -361,7 +361,7 @@ fn the_gate_accepts_a_known_field_in_another_function_and_fails_on_an_unread_fil
     std::fs::write(place.join("cut.bc"), &whole[..whole.len() / 2]).unwrap();
     let (status, text) = gate(&["cut.bc"]);
     assert!(
-        status == 0 && text.contains("incomplete. Left: files that were not scanned"),
+        status == 0 && text.contains("not checked: files that were not scanned"),
         "{text}"
     );
     assert_eq!(gate(&["cut.bc", "--require-complete"]).0, 3);

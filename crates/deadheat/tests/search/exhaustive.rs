@@ -34,7 +34,7 @@ fn a_small_program_is_exhaustive_by_default() {
     let (status, text) = place.run(&["hunt", "--quiet", "--require-exhaustive", "--", "./counter"]);
     assert_eq!(status, 0, "{text}");
     assert!(
-        text.contains("exhaustive: deadheat found no bug in all 6 executions under c11, at most 1 spurious event each"),
+        text.contains("passed: deadheat found no bug in all 6 distinct schedules under the C11 memory model, with at most 1 spurious"),
         "{text}"
     );
     let stats = stats(&place, &["--memory-model", "sc", "--max-spurious", "0"], "./counter");
@@ -161,7 +161,7 @@ fn what_cannot_be_enumerated_is_not_called_exhaustive() {
         );
         let (status, text) = place.run(&["hunt", "--quiet", "--require-exhaustive", "--", "./program"]);
         assert_eq!(status, expected, "{text}");
-        assert!(!text.lines().any(|line| line.starts_with("exhaustive")), "{text}");
+        assert!(!text.lines().any(|line| line.contains("no bug in all")), "{text}");
     }
 }
 

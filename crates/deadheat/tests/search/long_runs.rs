@@ -222,7 +222,7 @@ int main(void) {
     let place = Place::new("search-slow-test");
     place.build("slow", SLOW);
     let (_, text) = place.run(&["test", "--effort=quick", "./slow"]);
-    assert!(text.contains("1 test: 1 clean\nnothing real found; 1 run,"), "{text}");
+    assert!(text.contains("1 test: 1 passed\nno bug found; 1 run,"), "{text}");
 }
 
 #[test]

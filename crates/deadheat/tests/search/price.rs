@@ -162,7 +162,7 @@ int main(void) {{ {COSTLY} pthread_t thread; pthread_create(&thread, 0, add, 0);
     let tests = format!("add_test(costly {})\nadd_test(plain /bin/true)\n", program.display());
     place.write("CTestTestfile.cmake", &tests);
     let text = place.run(&["test", "."]).1;
-    assert!(text.contains("1 checked, 1 incomplete"), "{text}");
+    assert!(text.contains("1 passed, 1 could not be checked"), "{text}");
     assert!(text.contains("To go on, build those tests with deadheat"), "{text}");
 }
 

@@ -479,11 +479,11 @@ fn a_very_long_test_gets_only_the_proof_of_its_race_unless_it_has_a_budget() {
     };
     let (priced, with_budget) = (text(&[]), text(&["--budget", "10m"]));
     assert!(
-        priced.contains("\n1 real") && priced.contains("not run in both orders"),
+        priced.contains("\n1 bug") && priced.contains("not run in both orders"),
         "{priced}"
     );
     assert!(
-        with_budget.contains("\n1 real") && !with_budget.contains("not run in both orders"),
+        with_budget.contains("\n1 bug") && !with_budget.contains("not run in both orders"),
         "{with_budget}"
     );
     let for_harm = text(&["--fail-on", "harmful"]);

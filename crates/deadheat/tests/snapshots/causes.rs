@@ -14,8 +14,8 @@ fn stable(text: &str, place: &Place) -> String {
 
 /// Compares the only finding of a report on one of the programs in `advice` with its snapshot.
 pub fn assert_advice(program: &str, report: &str) {
-    assert_eq!(report.matches("\n  again: ").count(), 1, "{report}");
-    let finding = report.split("  again: ").next().unwrap();
+    assert_eq!(report.matches("\n  replay: ").count(), 1, "{report}");
+    let finding = report.split("  replay: ").next().unwrap();
     assert_snapshot(&format!("advice/{program}.txt"), &without_varying(finding.into()));
 }
 
@@ -36,7 +36,7 @@ fn assert_finding(place: &Place, program: &str) -> String {
 
 fn assert_finding_with(place: &Place, program: &str, seed: &str) -> String {
     let report = report_of_one_finding(place, program, seed);
-    let finding = report.split("  again: ").next().unwrap();
+    let finding = report.split("  replay: ").next().unwrap();
     assert_snapshot(&format!("causes/{program}.txt"), &stable(finding, place));
     report
 }
@@ -54,7 +54,7 @@ fn report_of_one_finding(place: &Place, program: &str, seed: &str) -> String {
         "harmful",
     ];
     let (status, report) = place.run(&[&["hunt", "-j1"], &options[..], &["--", &format!("./{program}")]].concat());
-    assert_eq!((status, report.matches("\n  again: ").count()), (1, 1), "{report}");
+    assert_eq!((status, report.matches("\n  replay: ").count()), (1, 1), "{report}");
     report
 }
 
@@ -105,7 +105,7 @@ fn a_constrained_template_has_its_source_name() {
     assert_eq!(status, 1, "{report}");
     assert_snapshot(
         "causes/sum.txt",
-        &stable(report.split("  again: ").next().unwrap(), &place),
+        &stable(report.split("  replay: ").next().unwrap(), &place),
     );
 }
 

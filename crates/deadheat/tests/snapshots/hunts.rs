@@ -75,7 +75,7 @@ fn control_characters_are_escaped_and_the_replay_command_can_be_pasted() {
     let report = anstream::adapter::strip_str(&coloured).to_string();
     let arguments = report
         .lines()
-        .find_map(|line| line.strip_prefix("  again: deadheat "))
+        .find_map(|line| line.strip_prefix("  replay: deadheat "))
         .unwrap();
     let tool = place.tool(&[]);
     let mut bash = Command::new("bash");

@@ -29,7 +29,7 @@ fn the_help_that_googletest_prints_for_a_mistyped_option_is_no_list_of_tests() {
         .0
         .run(&["test", "build/backends", "--", "--gtest_fliter=Storage.*"]);
     assert_eq!(status, 3, "{output}");
-    assert!(output.contains("1 test: 1 incomplete"), "{output}");
+    assert!(output.contains("1 test: 1 could not be checked"), "{output}");
     assert!(output.contains("no test case ran"), "{output}");
 }
 

@@ -122,7 +122,7 @@ fn a_build_script_and_the_lock_file_stay_in_the_copy_under_any_layout_of_cargo()
     let before = project.files();
     let (status, printed) = run(&["test"]);
     assert!(
-        status == 1 && printed.contains("--> src/lib.rs") && !printed.contains("failed by itself"),
+        status == 1 && printed.contains("--> src/lib.rs") && !printed.contains("fails by itself"),
         "{printed}"
     );
     assert_eq!(project.files(), before);

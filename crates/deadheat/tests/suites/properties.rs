@@ -117,7 +117,10 @@ fn an_empty_or_uninstrumented_suite_is_an_error() {
         "{report:#?}"
     );
     let (_, printed) = project.0.run(&["test", "build"]);
-    assert!(printed.contains("incomplete: deadheat tested nothing."), "{printed}");
+    assert!(
+        printed.contains("not fully checked: deadheat tested nothing."),
+        "{printed}"
+    );
 }
 
 #[test]

@@ -201,10 +201,10 @@ fn the_action_writes_annotations_a_summary_and_sarif_and_uses_its_cache() {
     let (status, log) = action(&project, "test", &arguments);
     assert!(status == 1 && log.starts_with("::stop-commands::"), "{log}");
     assert!(
-        log.contains("::\n::error title=F1 harmful data race,file=src/counter.c,line=11::"),
+        log.contains("::\n::error title=F1 bug: data race,file=src/counter.c,line=11::"),
         "{log}"
     );
-    assert!(read("summary").contains("<details><summary>F1 harmful data race"));
+    assert!(read("summary").contains("<details><summary>F1 bug: data race"));
     let outputs = read("outputs");
     let sarif: Value = serde_json::from_str(&read(outputs.strip_prefix("status=1\nsarif=").unwrap().trim())).unwrap();
     assert_eq!(sarif["runs"][0]["results"][0]["level"], "error");

@@ -4,11 +4,13 @@ use super::card::Card;
 use super::concurrency::Concurrency;
 use super::filter::Filters;
 use super::prose;
+use crate::conclusion::{Conclusion, Overall};
 use crate::document::Report;
 use crate::options::Options;
 use crate::source::Sources;
-use crate::test_result::{TestResult, TestStatus};
-use crate::{baseline, cause, notice, schema, verdict, words};
+use crate::test_line::TestOutcome;
+use crate::test_result::TestResult;
+use crate::{baseline, cause, notice, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
@@ -50,7 +52,7 @@ impl<'a> Overview<'a> {
         let cards: Vec<Card<'_>> = groups.into_iter().map(card).collect();
         let file = |card: &Card<'_>| card.location.as_ref().map(|frame| frame.file.clone());
         let card_filters = Filters::new(cards.len())
-            .by("Verdict", cards.iter().map(|c| [words::verdict(c.main.verdict).into()]))
+            .by("Result", cards.iter().map(|c| [words::class(c.main.verdict).into()]))
             .by("Kind", cards.iter().map(|c| [words::title(c.main).into()]))
             .by("File", cards.iter().map(file))
             .by(
@@ -58,9 +60,9 @@ impl<'a> Overview<'a> {
                 cards.iter().map(|c| c.tests.iter().map(|test| test.to_string())),
             );
         let mut tests: Vec<&TestResult> = report.tests.iter().collect();
-        tests.sort_by_key(|test| urgency(test.status));
+        tests.sort_by_key(|test| test.outcome());
         let test_filters = Filters::new(tests.len())
-            .by("Status", tests.iter().map(|test| [test.status.words().into()]))
+            .by("Result", tests.iter().map(|test| [test.outcome().label().into()]))
             .by("Group", tests.iter().map(|test| [test.group.clone()]))
             .by("Label", tests.iter().map(|test| test.labels.clone()));
         Overview {
@@ -79,38 +81,23 @@ impl<'a> Overview<'a> {
         self.card_filters.classes().chain(self.test_filters.classes())
     }
 
-    /// The number of findings with each verdict that some have, the strongest first.
-    fn totals(&self) -> Vec<(Verdict, usize)> {
-        let verdicts = [Verdict::Harmful, Verdict::Real, Verdict::Timing, Verdict::Suspected];
-        let [harmful, real, timing, all] = verdicts.map(|verdict| self.report.count(verdict));
-        let totals = verdicts
-            .into_iter()
-            .zip([harmful, real - harmful, timing - real, all - timing]);
-        totals.filter(|(_, count)| *count > 0).collect()
+    /// The CSS class and the text of each total of the listed findings.
+    fn totals(&self) -> Vec<(&'static str, String)> {
+        let total = |verdict: Verdict| {
+            let is_counted = |card: &&Card<'_>| words::class(card.main.verdict) == words::class(verdict);
+            let text = match self.cards.iter().filter(is_counted).count() {
+                0 => return None,
+                number if verdict == Verdict::Suspected => format!("{number} unproven"),
+                number => words::count(number as u64, words::class(verdict)),
+            };
+            Some((words::verdict(verdict), text))
+        };
+        let verdicts = [Verdict::Harmful, Verdict::Timing, Verdict::Suspected];
+        verdicts.into_iter().filter_map(total).collect()
     }
 
-    /// Only a complete search that found nothing is shown as a success.
-    fn nothing_found(&self) -> Option<(&'static str, &'static str)> {
-        let stats = &self.report.stats;
-        let class = if stats.complete.get() && self.options.trouble.is_none() {
-            "clean"
-        } else {
-            ""
-        };
-        let text = match stats.baseline {
-            Some(_) => "nothing new found",
-            None => "nothing real found",
-        };
-        (self.report.count(Verdict::Real) + self.report.count_observed() == 0).then_some((class, text))
-    }
-
-    fn completeness(&self) -> Option<String> {
-        let stats = &self.report.stats;
-        // A store keeps the verdict of each test, but not its coverage.
-        if stats.schedules == 0 && self.tests.iter().any(|test| test.threaded) {
-            return Some(verdict::short(stats.complete.get(), &stats.remaining));
-        }
-        verdict::line_for_terminal(stats, self.options.verbose)
+    fn conclusion(&self) -> Option<Conclusion> {
+        Conclusion::of(self.report, self.options)
     }
 
     /// What the work amounted to, and what of it was cut or left out.
@@ -120,7 +107,6 @@ impl<'a> Overview<'a> {
             (self.tests.len() as u64, "test", ""),
             (stats.runs, "run", ""),
             (stats.inconclusive.into(), "run", " stopped by a limit"),
-            (stats.untried.into(), "candidate", " not tried"),
             (stats.suppressed.into(), "finding", " suppressed"),
         ];
         let counted = counted.into_iter().filter(|(number, ..)| *number > 0);
@@ -129,20 +115,28 @@ impl<'a> Overview<'a> {
         counted.chain(seconds).collect()
     }
 
-    fn test_totals(&self) -> Vec<(TestStatus, usize)> {
-        let runs = self.tests.chunk_by(|a, b| a.status == b.status);
-        runs.map(|tests| (tests[0].status, tests.len())).collect()
+    fn test_totals(&self) -> Vec<(&'static str, String)> {
+        let runs = self.tests.chunk_by(|a, b| a.outcome() == b.outcome());
+        runs.map(|tests| (test_class(tests[0]), tests[0].outcome().total(tests.len())))
+            .collect()
     }
 }
 
-fn urgency(status: TestStatus) -> u8 {
-    match status {
-        TestStatus::Findings => 0,
-        TestStatus::FailedByItself => 1,
-        TestStatus::Incomplete => 2,
-        TestStatus::Checked => 3,
-        TestStatus::Clean => 4,
-        TestStatus::SingleThreaded => 5,
-        TestStatus::Skipped => 6,
+/// The CSS class that colours a test's result.
+fn test_class(test: &TestResult) -> &'static str {
+    match test.outcome() {
+        TestOutcome::Failed => "failing",
+        TestOutcome::NotChecked => "incomplete",
+        TestOutcome::Passed => "passing",
+        TestOutcome::Skipped => "skipped",
+    }
+}
+
+/// The CSS class that colours the result of the whole report.
+fn overall_class(conclusion: &Conclusion) -> &'static str {
+    match conclusion.overall {
+        Overall::Failed => "failing",
+        Overall::NotFullyChecked => "incomplete",
+        Overall::Passed => "passing",
     }
 }

@@ -37,7 +37,7 @@ pub fn write(out: &mut String, entries: &[Finding], options: &Options) -> Result
         Some(_) => format!("deadheat replay {}{}", options.store, main.id),
         None => return Ok(()),
     };
-    writeln!(out, "  again: {}", paint(BOLD, command))
+    writeln!(out, "  replay: {}", paint(BOLD, command))
 }
 
 /// The user's functions in which an entry is placed.
@@ -74,13 +74,13 @@ fn further_entries(out: &mut String, main: &Finding, others: &[Finding], verbose
         (all, 0) => {
             return writeln!(
                 out,
-                "  {likely}of the same cause: {all} more entries in the same functions"
+                "  {likely}of the same cause: {all} more findings in the same functions"
             );
         }
         _ => writeln!(out, "  {likely}of the same cause (`--format json` has each in full):")?,
     }
     for entry in &listed {
-        let head = format!("{} {}", entry.id, words::verdict(entry.verdict));
+        let head = words::label(entry);
         let place = |a: &Access| a.user_frames().first().map_or_else(|| a.place(), Frame::place);
         let access = |a: &Access| format!("{} at {}", words::access(a.kind), place(a));
         let places = match (&entry.accesses[..], entry.location()) {

@@ -160,8 +160,14 @@ impl Details<'_> {
             self.callers(format!("{} {}", other.label(), words::part(misuse.kind)), &misuse.taken)?;
         }
         match misuse.ordinary {
-            0 => writeln!(self.out, "  it needs this schedule: no baseline run shows it"),
-            _ => writeln!(self.out, "  it needs no special schedule: baseline runs show it too"),
+            0 => writeln!(
+                self.out,
+                "  it needs this schedule: the default schedule does not show it"
+            ),
+            _ => writeln!(
+                self.out,
+                "  it needs no special schedule: the default schedule shows it too"
+            ),
         }
     }
 

@@ -10,8 +10,7 @@ pub const MARK: Style = AnsiColor::Red.on_default().bold();
 
 pub fn colour(verdict: Verdict) -> Style {
     match verdict {
-        Verdict::Harmful => AnsiColor::Red.on_default().bold(),
-        Verdict::Real => AnsiColor::Yellow.on_default().bold(),
+        Verdict::Harmful | Verdict::Real => AnsiColor::Red.on_default().bold(),
         Verdict::Timing => AnsiColor::Magenta.on_default(),
         Verdict::Suspected => AnsiColor::Cyan.on_default(),
     }

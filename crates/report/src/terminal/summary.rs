@@ -1,7 +1,8 @@
-//! The end of a report: a line for each finding and test, the totals, the notes, and whether the hunt is complete.
+//! The end of a report: a line for each finding and test, the totals, the notes, and the result.
 
 use super::style::{BOLD, colour, paint};
 use crate::cause::{self, Group};
+use crate::conclusion::Conclusion;
 use crate::concurrency::Concurrency;
 use crate::document::Report;
 use crate::finding::Finding;
@@ -9,7 +10,7 @@ use crate::options::Options;
 use crate::reading::{printable, printable_lines};
 use crate::stats::Stats;
 use crate::words::{self, count};
-use crate::{baseline, test_result, verdict};
+use crate::{baseline, test_line};
 use deadheat_model::Verdict;
 use std::fmt::{Result, Write};
 
@@ -20,24 +21,24 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     let groups = cause::grouped(shown.iter().copied());
     if groups.len() > 1 {
         for finding in groups.iter().map(Group::main) {
-            let head = format!("{:>4}  {:<9}", printable(&finding.id), words::verdict(finding.verdict));
+            let head = format!("{:>4}  {}:", printable(&finding.id), words::class(finding.verdict));
             writeln!(
                 out,
-                "{}  {}",
+                "{} {}",
                 paint(colour(finding.verdict), head),
                 words::summary(finding)
             )?;
         }
         out.push('\n');
     }
-    out.push_str(&test_result::summary(
+    out.push_str(&test_line::summary(
         &report.tests,
         !options.tests_printed,
         options.verbose,
     ));
     let stats = &report.stats;
-    let last_line = last_lines(report, options);
-    totals(out, report, options)?;
+    let last_line = Conclusion::of(report, options).map(|conclusion| (conclusion.details, conclusion.line));
+    totals(out, report, options, last_line.is_some())?;
     work(out, stats, last_line.is_none())?;
     for line in baseline::lines(report) {
         writeln!(out, "{}", printable(&line))?;
@@ -74,51 +75,39 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     line.map_or(Ok(()), |line| writeln!(out, "{}", paint(BOLD, line)))
 }
 
-/// The lines before the last, and the verdict. Commands that do not hunt have none.
-pub fn last_lines(report: &Report, options: &Options) -> Option<(Vec<String>, String)> {
-    let stats = &report.stats;
-    // A store keeps the verdict of each test, but not its coverage.
-    match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
-        true => Some((Vec::new(), verdict::short(stats.complete.get(), &stats.remaining))),
-        false if !verdict::has_coverage(stats) => verdict::line(stats).map(|line| (Vec::new(), line)),
-        false => super::last_line::of(report, options),
-    }
-}
-
-fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
-    let (harmful, real) = (report.count(Verdict::Harmful), report.count(Verdict::Real));
-    let observed = report.count_observed();
-    let totals = match (real, harmful) {
-        (0, _) if observed > 0 => paint(BOLD, "nothing proven"),
-        (0, _) if report.stats.baseline.is_some() => paint(BOLD, "nothing new found"),
-        (0, _) => paint(BOLD, "nothing real found"),
-        (_, 0) => paint(colour(Verdict::Real), format!("{real} real")),
-        _ => paint(
-            colour(Verdict::Harmful),
-            format!("{real} real, of these {harmful} harmful"),
-        ),
+/// Counts the findings. After a search, the pairs that it has tried in vain are counted only on request.
+fn totals(out: &mut String, report: &Report, options: &Options, is_search: bool) -> Result {
+    let (bugs, reproduced) = (report.count(Verdict::Real), report.count(Verdict::Timing));
+    let unproven = |finding: &Finding| finding.verdict == Verdict::Suspected;
+    let groups = Vec::from_iter(report.groups().into_iter().filter(|group| unproven(group.main())));
+    let is_counted = |group: &&Group<'_>| {
+        !is_search
+            || options.suspected
+            || options.verbose
+            || group.entries.iter().any(|entry| entry.is_listed_by_default())
     };
-    let totals = match report.count(Verdict::Timing) - real {
-        0 => totals,
-        timing => format!("{totals}, {}", count(timing as u64, "timing assumption")),
+    let counted = groups.iter().filter(is_counted).count();
+    let new = if report.stats.baseline.is_some() { "new " } else { "" };
+    let mut parts = vec![match (bugs, counted) {
+        (0, 0) => paint(BOLD, format!("no {new}bug found")),
+        (0, _) => paint(BOLD, format!("no {new}bug proven")),
+        _ => paint(colour(Verdict::Harmful), count(bugs as u64, &format!("{new}bug"))),
+    }];
+    parts.extend((reproduced > bugs).then(|| count((reproduced - bugs) as u64, "timing assumption")));
+    let are_all_listed = options.suspected
+        || counted == report.count_observed()
+        || (bugs == 0 || options.verbose)
+            && groups
+                .iter()
+                .filter(is_counted)
+                .all(|group| group.main().is_listed_by_default());
+    let hint = if are_all_listed {
+        ""
+    } else {
+        " (--suspected lists them)"
     };
-    let totals = match observed {
-        0 => totals,
-        _ => format!(
-            "{totals}, {}",
-            paint(colour(Verdict::Real), format!("{observed} observed"))
-        ),
-    };
-    match (report.count(Verdict::Suspected) - report.count(Verdict::Timing)).saturating_sub(observed) {
-        0 => write!(out, "{totals}"),
-        suspected
-            if options.suspected
-                || (real == 0 || options.verbose) && report.findings.iter().all(Finding::is_listed_by_default) =>
-        {
-            write!(out, "{totals}, {suspected} suspected")
-        }
-        suspected => write!(out, "{totals}, {suspected} suspected (--suspected lists them)"),
-    }
+    parts.extend((counted > 0).then(|| format!("{counted} unproven{hint}")));
+    write!(out, "{}", parts.join(", "))
 }
 
 /// The rest of the line of totals. Candidates are counted once in a report: here only if it has no last line to do that.
@@ -137,7 +126,7 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
         return Ok(());
     };
     if stats.complete.get() {
-        writeln!(out, "{why}; only steps that the verdict does not need were cut")
+        writeln!(out, "{why}; the result does not depend on the steps that were left out")
     } else if with_candidates && stats.untried > 0 {
         writeln!(out, "{why}: {} of the candidates were not tried", stats.untried)
     } else {

@@ -24,10 +24,7 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
     writeln!(out, "{}", paint(BOLD, heading))?;
     for group in groups {
         let main = reading::sanitised(group.main());
-        let head = paint(
-            colour(main.verdict),
-            format!("{} {}", main.id, words::verdict(main.verdict)),
-        );
+        let head = paint(colour(main.verdict), words::label(&main));
         writeln!(
             out,
             "  {head}, {}: {}",
@@ -51,7 +48,7 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
     let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
     match options.is_stored(&first.id) {
         false => writeln!(out, "  --verbose shows them in full\n"),
-        true => writeln!(out, "  --verbose shows them in full; again: {}\n", paint(BOLD, replay)),
+        true => writeln!(out, "  --verbose shows them in full; replay: {}\n", paint(BOLD, replay)),
     }
 }
 

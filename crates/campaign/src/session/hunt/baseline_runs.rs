@@ -20,7 +20,7 @@ pub(super) fn ensure(hunter: &mut Hunter<'_>, is_urgent: bool) -> Flow<Cost> {
     if hunter.runner.has_baseline() {
         return Ok(0);
     }
-    hunter.go_on(is_urgent, "baseline runs")?;
+    hunter.go_on(is_urgent, "running the default schedule")?;
     let (begun, account) = (Instant::now(), Account::default());
     take(hunter, &account)?;
     hunter.times.baseline += begun.elapsed();

@@ -86,8 +86,6 @@ fn resolve_known(hunter: &mut Hunter<'_>) {
             case.settled = Some(Settled::Proven);
         }
     }
-    let ranked = hunter.ranking.races.iter();
-    (hunter.progress).known(ranked.map(|index| &hunter.ledger.races[*index].about.case));
 }
 
 /// Tells each pair that a prebuilt library may order which proven race it [may follow from](Case::may_follow). One on its object is

@@ -47,7 +47,6 @@ pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Re
         hunter.proofs.limit_after_stop = limit;
     }
     same_end::keep(hunter, &detection.plan, &detection.first);
-    hunter.progress.candidates(hunter.phase.candidates.len());
     Ok(Observation {
         run,
         news: (predicted + hunter.record()) as u32,

@@ -199,7 +199,8 @@ pub struct Runs {
     /// and the store keeps them
     #[arg(long, help_heading = "Report")]
     pub concurrency_coverage: bool,
-    /// Directory that keeps findings and schedules; .deadheat beside the program by default
+    /// Directory that keeps findings and schedules. By default it is .deadheat beside the program; for a suite it is in the
+    /// project or the build directory
     #[arg(long, value_name = "DIR")]
     pub store: Option<PathBuf>,
     /// Directory that keeps searches for the next run, safe to save in CI; `coverage` in the store by default

@@ -33,15 +33,13 @@ Examples:
   deadheat hunt --format sarif --output races.sarif -- ./app < input.txt
   deadheat hunt --suppressions tsan.supp --exit-code 66 -- ./app   as for TSan
 
-A hunt makes a few baseline runs, looks for candidate bugs under many schedules, and
-then steers threads into each candidate. It reports only what it reproduced twice.
+A hunt runs the program under many schedules, and reproduces each bug that it sees.
 Results are kept in the store, .deadheat/ beside the program.
 
-The last line says whether the hunt is complete and, if not, what is left and how
-to continue.
+The last line gives the result, the number of schedules, and what to do next.
 
-Verdicts: suspected (only predicted), real (reproduced), harmful (reproduced, and
-the program fails).";
+Verdicts for --fail-on: suspected (unproven), timing (a timing assumption), real (a bug),
+harmful (a bug with which the program fails).";
 
 pub const DETECT: &str = "\
 Examples:

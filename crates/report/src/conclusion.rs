@@ -1,0 +1,186 @@
+//! The end of a report for people. The last line gives the result, what was found, how many schedules were tried, and what to do next.
+//! The lines before it name each part of the job that could not be checked.
+
+use crate::cause::{self, Group};
+use crate::completeness::{Effort, Remaining};
+use crate::document::Report;
+use crate::options::Options;
+use crate::stats::Stats;
+use crate::stop::Stop;
+use crate::test_result::TestResult;
+use crate::words::count;
+use crate::{exit, verdict};
+use deadheat_model::Verdict;
+
+/// The result of a whole command, which is the beginning of its last line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overall {
+    /// No bug was found in the schedules that were tried.
+    Passed,
+    /// A bug was found, or a test fails by itself.
+    Failed,
+    /// No bug was found, but a part of the job could not be checked, or the search is shallower than the user requires.
+    NotFullyChecked,
+}
+
+impl Overall {
+    /// The words for this result.
+    pub fn words(self) -> &'static str {
+        match self {
+            Overall::Passed => "passed",
+            Overall::Failed => "failed",
+            Overall::NotFullyChecked => "not fully checked",
+        }
+    }
+}
+
+/// The end of the report of a command that searches for bugs.
+#[derive(Clone, Debug)]
+pub struct Conclusion {
+    /// The result.
+    pub overall: Overall,
+    /// The lines before the last one.
+    pub details: Vec<String>,
+    /// The last line.
+    pub line: String,
+}
+
+impl Conclusion {
+    /// Sums up a report. Returns `None` for commands that make no search, such as `detect`.
+    pub fn of(report: &Report, options: &Options) -> Option<Conclusion> {
+        let stats = &report.stats;
+        if !stats.complete.get() && stats.remaining.is_empty() && !report.tests.iter().any(|test| test.threaded) {
+            return None;
+        }
+        let overall = overall(report, options);
+        let text = match overall {
+            Overall::Failed => failure(report, options),
+            _ if stats.runs == 0 && stats.remaining.contains(&Remaining::Error) && report.findings.is_empty() => {
+                "deadheat tested nothing. To go on, correct the error.".into()
+            }
+            _ if stats.baseline.is_some() => format!("deadheat found no new bug{}", depth(stats)),
+            _ => format!("deadheat found no bug{}", depth(stats)),
+        };
+        Some(Conclusion {
+            overall,
+            details: details(stats, options.verbose),
+            line: crate::reading::printable(&format!("{}: {text}", overall.words())),
+        })
+    }
+}
+
+fn overall(report: &Report, options: &Options) -> Overall {
+    let stats = &report.stats;
+    let threshold = options.fail_on.unwrap_or(exit::Threshold(Verdict::Real, false));
+    let has_bug = report.count(Verdict::Real) > 0 || threshold.status(report, false) == exit::FOUND;
+    let status = exit::if_complete(exit::NOTHING, stats.complete.get(), options.require_complete);
+    let is_too_shallow = exit::if_exhaustive(status, stats, options.require_exhaustive) != exit::NOTHING;
+    let has_error = options.trouble.is_some() || matches!(stats.stopped, Some(Stop::Trouble(_)));
+    let has_gap = !stats.remaining.iter().all(Remaining::is_further_search)
+        || report.tests.iter().any(TestResult::could_not_be_checked);
+    match () {
+        () if has_bug || report.tests.iter().any(TestResult::fails_by_itself) => Overall::Failed,
+        () if is_too_shallow || has_error || has_gap => Overall::NotFullyChecked,
+        () => Overall::Passed,
+    }
+}
+
+/// Says why the command has failed, and what to fix first.
+fn failure(report: &Report, options: &Options) -> String {
+    let bugs = cause::grouped(
+        report
+            .findings
+            .iter()
+            .filter(|finding| finding.verdict >= Verdict::Real),
+    );
+    let failing = report.tests.iter().filter(|test| test.fails_by_itself()).count();
+    if let Some(first) = bugs.first().map(Group::main) {
+        let noun = if report.stats.baseline.is_some() {
+            "new bug"
+        } else {
+            "bug"
+        };
+        let (id, store) = (&first.id, &options.store);
+        let check = match options.is_stored(id) && first.replay.is_some() {
+            true => format!("check the fix with `deadheat verify {store}{id}`"),
+            false => "run this command again".into(),
+        };
+        return format!(
+            "deadheat found {}. Fix {id}, and {check}.",
+            count(bugs.len() as u64, noun)
+        );
+    }
+    match (report.count_observed(), failing) {
+        (0, 0) => "`--fail-on` counts the findings above. Fix or suppress them, and run this command again.".into(),
+        (0, 1) => "1 test fails without any change to its schedule. Fix it, or skip it in deadheat.toml.".into(),
+        (0, _) => format!(
+            "{failing} tests fail without any change to their schedules. Fix them, or skip them in deadheat.toml."
+        ),
+        (races, _) => format!(
+            "deadheat saw {} in runs that it cannot replay. Fix the marked accesses, and run this command again.",
+            count(races as u64, "data race")
+        ),
+    }
+}
+
+/// Continues a sentence such as "deadheat found no bug" with what was tried, and adds what to do next.
+pub fn depth(stats: &Stats) -> String {
+    if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
+        return format!(" in {}.", executions.all());
+    }
+    let schedules = (stats.schedules > 0).then(|| count(stats.schedules.into(), "schedule"));
+    let tried = stats.scenarios.map(|scenarios| scenarios.words()).or(schedules);
+    let mut text = tried.map(|tried| format!(" in {tried}")).unwrap_or_default();
+    if let Some(inputs) = stats.inputs {
+        text += &format!(" of {} out of {}", count(inputs.hunted.into(), "input"), inputs.known);
+    }
+    let further = |step: &str| format!("{text}. To try more, {step}.");
+    // A longer search would not close a gap, so the advice for a gap comes first.
+    let gap = stats.remaining.iter().find(|reason| !reason.is_further_search());
+    match (gap, stats.remaining.first()) {
+        (Some(gap), _) => format!("{text}. To go on, {}.", verdict::next_step(*gap, stats)),
+        (_, Some(_)) if stats.checked => further("pass a `--budget` for each test, such as `--budget 30s`"),
+        (_, Some(rest)) => format!(
+            "{text}, and stopped early. To try more, {}.",
+            verdict::next_step(*rest, stats)
+        ),
+        _ if stats.scenarios.is_some() => format!("{text}. Other scenarios were not tried."),
+        _ if stats.effort == Some(Effort::Quick) => further("leave out `--effort quick`"),
+        _ if stats.effort == Some(Effort::Normal) && stats.schedules > 1 => further("use `--effort thorough`"),
+        _ => format!("{text}."),
+    }
+}
+
+fn details(stats: &Stats, verbose: bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    if verbose && stats.schedules > 0 {
+        let price = stats.price.map(|price| format!("; {}", price.words()));
+        lines.push(format!(
+            "searched: {}{}",
+            verdict::coverage(stats),
+            price.unwrap_or_default()
+        ));
+    } else if !stats.exhaustive {
+        lines.extend(
+            stats
+                .executions
+                .and_then(|made| made.some())
+                .map(|some| format!("note: {some}")),
+        );
+    }
+    let disabled = crate::unproven::disabled_sentences(&stats.disabled);
+    lines.extend((!disabled.is_empty() && !stats.exhaustive).then(|| format!("note:{disabled}")));
+    for reason in stats
+        .remaining
+        .iter()
+        .filter(|reason| verbose || !reason.is_further_search())
+    {
+        let left = match *reason {
+            // Only a suite has this reason without having inputs.
+            Remaining::InputsNotHunted { count: tests } if stats.inputs.is_none() => count(tests.into(), "test"),
+            reason => verdict::left(&[reason]),
+        };
+        lines.push(format!("not checked: {left}; {}", verdict::next_step(*reason, stats)));
+    }
+    lines
+}
