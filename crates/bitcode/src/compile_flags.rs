@@ -1,10 +1,10 @@
-//! From a build's command line, which may be written for gcc, to one that clang accepts.
+//! Converts a build's command line, which may be written for gcc, to one that clang accepts.
 
 use std::path::Path;
 
-/// Programs that stand before the compiler on a command line.
+/// Wrapper programs that may precede the compiler on a command line.
 const LAUNCHERS: [&str; 7] = ["ccache", "sccache", "distcc", "icecc", "buildcache", "gomacc", "env"];
-/// How deep response files may name further ones.
+/// The maximum nesting depth of response files (`@file` arguments).
 const MAX_NESTING: usize = 16;
 
 /// The compiler and its arguments, without launchers and variable assignments. `distcc -c x.c` names no compiler.

@@ -10,7 +10,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tempfile::{Builder, NamedTempFile};
 
-/// The kernel's limit on symbolic links in a row.
+/// The kernel's limit on the length of a chain of symbolic links.
 const MAX_LINKS: usize = 40;
 
 /// Gives a file new contents. If `contents` fails, a file that can be replaced stays as it was.
@@ -21,7 +21,7 @@ pub fn write(path: &Path, contents: impl FnOnce(&File) -> io::Result<()>) -> io:
     }
 }
 
-/// The future contents of a file. Dropping a draft deletes it.
+/// A temporary file that holds the new contents of a target file until it is finished. Dropping a draft deletes it.
 #[derive(Debug)]
 pub struct Draft {
     file: NamedTempFile,
@@ -30,7 +30,7 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// An empty draft: beside the target if possible, or else in the temporary directory.
+    /// Creates an empty draft for `path`: in the target's directory if possible, or else in the temporary directory.
     pub fn of(path: &Path) -> io::Result<Draft> {
         match Draft::beside(path)? {
             Some(draft) => Ok(draft),
@@ -79,7 +79,7 @@ impl Draft {
         self.file.as_file()
     }
 
-    /// Where it can be read before it is finished.
+    /// The path at which the draft can be read before it is finished.
     pub fn path(&self) -> &Path {
         self.file.path()
     }
@@ -101,7 +101,7 @@ impl Draft {
     }
 }
 
-/// Whether a directory refuses a change that a file in it may still allow.
+/// Whether the error means that a file cannot be created or renamed in the directory, while writing in place may still work.
 fn is_refusal(error: &io::Error) -> bool {
     use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
     matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy)
@@ -112,7 +112,7 @@ fn directory_of(path: &Path) -> &Path {
     parent.unwrap_or(Path::new("."))
 }
 
-/// The end of a path's symbolic links, if that is a regular file or does not exist.
+/// Follows the symbolic links of `path`, and returns the final path if that is a regular file or does not exist.
 fn replaceable(path: &Path) -> Option<PathBuf> {
     let mut path = path.to_path_buf();
     for _ in 0..MAX_LINKS {

@@ -1,4 +1,4 @@
-//! The time that a session has, and the user's interrupt.
+//! The time budget of a session, and its early end when the user interrupts.
 
 use crate::options::Options;
 use std::sync::Arc;
@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 /// How often [`Budget::run`] checks whether to stop waiting.
 const POLL: Duration = Duration::from_millis(50);
 
-/// One run, input or test may take 1/N of a budget that others need too.
+/// One run, input or test may use at most 1/N of a time budget that it shares with others.
 pub const LARGEST_PART: u32 = 4;
-/// The same for work that may well find nothing, or never end.
+/// Work that may well find nothing, or never end, may use at most 1/N of a shared time budget.
 pub const SMALL_PART: u32 = 8;
-/// What a limit allows for the start of a run and for a busy machine, where it is derived from the time of an earlier run.
+/// The margin for process startup and a busy machine that is added to a time limit derived from the duration of an earlier run.
 pub const SLACK: Duration = Duration::from_secs(1);
 
-/// A period that began at some moment and may have an end.
+/// A time budget: a start time, an optional total duration, and a flag by which the user's interrupt ends it early.
 #[derive(Clone, Debug)]
 pub struct Budget {
     begun: Instant,
@@ -50,12 +50,12 @@ impl Budget {
         }
     }
 
-    /// Time since the start.
+    /// The time since the budget was started.
     pub fn elapsed(&self) -> Duration {
         self.begun.elapsed()
     }
 
-    /// When it ends.
+    /// The time at which the budget ends, or `None` if it is unlimited.
     pub fn deadline(&self) -> Option<Instant> {
         self.total.and_then(|total| self.begun.checked_add(total))
     }
@@ -99,7 +99,7 @@ impl Budget {
     }
 }
 
-/// The part of the remaining time that a run leaves for the repetitions and the proof of what it showed.
+/// The part of the remaining time that a run must leave unused, so that what it finds can still be reproduced and confirmed.
 pub fn reserve(remaining: Duration) -> Duration {
     (remaining / LARGEST_PART).min(Duration::from_secs(4))
 }

@@ -33,32 +33,32 @@ pub enum BundleError {
     /// The file cannot be opened.
     #[error(transparent)]
     Open(io::Error),
-    /// It is some other kind of file.
+    /// The file is not a bundle.
     #[error("this is not a deadheat bundle; `deadheat bundle ID -o FILE` writes one")]
     NotABundle,
-    /// It was cut or changed.
+    /// The bundle is truncated or corrupted.
     #[error("the bundle is damaged ({0}); copy or download it again")]
     Damaged(String),
-    /// An entry's name is absolute or leads upwards.
+    /// An entry's name is an absolute path or contains `..`.
     #[error("the bundle is refused: the path {0:?} leaves its directory")]
     Escapes(PathBuf),
     /// An entry is a link or a device.
     #[error("the bundle is refused: {0:?} is neither a regular file nor a directory")]
     SpecialFile(PathBuf),
-    /// It exceeds a limit.
+    /// The bundle exceeds the limit on its total size or on its number of entries.
     #[error(
         "the bundle is refused: it holds more than {} GiB or {} files",
         archive::MAX_BYTES >> 30,
         archive::MAX_ENTRIES
     )]
     TooLarge,
-    /// A later deadheat wrote it.
+    /// A newer version of deadheat wrote the bundle.
     #[error("the bundle was written by a newer deadheat ({0}); replay it with that version")]
     Newer(String),
     /// The temporary directory cannot be written.
     #[error("the bundle cannot be unpacked: {0}; name another place with TMPDIR=DIRECTORY")]
     Unpack(io::Error),
-    /// There is no room for a run.
+    /// The environment in which the program runs could not be set up.
     #[error(transparent)]
     Stage(#[from] StageError),
     /// The program did not start.

@@ -1,4 +1,4 @@
-//! From the records of a run to typed findings: stacks, fingerprints, traces.
+//! Converts the records of a run to typed findings, with stacks, fingerprints and traces.
 
 pub mod bad_end;
 pub(crate) mod concurrency;

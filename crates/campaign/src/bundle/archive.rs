@@ -17,7 +17,7 @@ use tar::{Archive, Builder, EntryType, Header};
 pub const MAX_BYTES: u64 = 4 << 30;
 /// The maximum number of files and directories.
 pub const MAX_ENTRIES: usize = 20_000;
-/// The bytes that may come before an entry's contents. The tar reader keeps long names in memory.
+/// The maximum size of the headers before an entry's contents. A limit is needed because the tar reader keeps long names in memory.
 const MAX_HEADER: u64 = 64 << 10;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
@@ -26,9 +26,9 @@ const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 pub enum Source {
     /// An empty directory.
     Directory,
-    /// A file of this machine.
+    /// The contents are read from this local file.
     File(PathBuf),
-    /// These bytes.
+    /// The contents are given in memory.
     Bytes(Vec<u8>),
 }
 
@@ -79,7 +79,7 @@ fn naming(path: &Path, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Keeps only whether a file is executable.
+/// Normalises a file mode to 0o644 or 0o755, keeping only whether the file is executable.
 fn plain_mode(mode: u32) -> u32 {
     if mode & 0o111 == 0 { 0o644 } else { 0o755 }
 }
@@ -93,7 +93,7 @@ fn create(path: &Path, mode: u32) -> io::Result<File> {
         .open(path)
 }
 
-/// A reader that fails once its allowance is used up.
+/// A reader that fails when more than `allowance` bytes are read from it.
 struct Metered<'a, R> {
     inner: R,
     allowance: &'a Cell<u64>,
@@ -143,7 +143,7 @@ pub fn unpack(from: impl Read, directory: &Path) -> Result<(), BundleError> {
     Ok(())
 }
 
-/// Copies an entry, and tells a damaged archive from a full disk.
+/// Copies an entry's contents to `file`. Read errors are reported as a damaged archive, and write errors (a full disk) separately.
 fn write_contents(entry: &mut impl Read, mut file: File) -> Result<(), BundleError> {
     let mut reader = BufReader::with_capacity(64 << 10, entry);
     while let chunk @ [_, ..] = reader.fill_buf().map_err(damaged)? {

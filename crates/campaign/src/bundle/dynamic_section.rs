@@ -1,7 +1,7 @@
 //! Makes an unpacked program or library load the bundle's libraries, wherever it was linked to look for them.
 //!
-//! `LD_LIBRARY_PATH` loses against `DT_RPATH`, and is not used for a dependency that is named by an absolute path. Both
-//! are changed in place, so no address moves.
+//! `DT_RPATH` takes precedence over `LD_LIBRARY_PATH`, which is also not used for a dependency that is named by an absolute path. Both
+//! kinds of entry are patched in place, so no address moves.
 
 use object::{Object, ObjectSection, ReadCache};
 use std::ffi::{CStr, OsStr};
@@ -16,7 +16,7 @@ const DT_RPATH: u64 = 15;
 const DT_RUNPATH: u64 = 29;
 const ENTRY_SIZE: usize = 16;
 
-/// Patches a file; one that is not dynamically linked stays as it is.
+/// Patches an ELF file so that `LD_LIBRARY_PATH` finds the bundled libraries. A file that is not dynamically linked stays as it is.
 pub fn redirect(path: &Path, is_bundled: impl Fn(&Path) -> bool) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     for (offset, value) in changes(&file, is_bundled).unwrap_or_default() {

@@ -10,7 +10,7 @@ const STANDARD_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 const PADDING: [&str; 2] = ["DEADHEAT_PADDING", "DEADHEAT_PADDING_2"];
 /// The kernel refuses an environment variable of 128 KiB or more.
 const MAX_PADDING: usize = 120_000;
-/// Every run gets its own value of this variable.
+/// The environment variable that deadheat sets separately for every run, so its original value is ignored.
 pub const REPLACED: &str = "TMPDIR";
 
 /// The space that a command line and an environment take on the stack.
@@ -18,12 +18,12 @@ pub const REPLACED: &str = "TMPDIR";
 pub struct StackUse {
     /// The size of the strings and of the pointers to them.
     bytes: usize,
-    /// Whether there is an odd number of pointers: the kernel aligns them apart from the strings.
+    /// Whether the number of pointers is odd. This matters because the kernel aligns the pointers separately from the strings.
     odd: bool,
 }
 
 impl StackUse {
-    /// The use of a program as it is.
+    /// Measures the stack space that the program's current command line and environment take.
     pub fn of(program: &Program) -> StackUse {
         let variables = program.environment.iter().filter(|(name, _)| name != REPLACED);
         let variables = variables.map(|(name, value)| name.len() + 1 + value.len());

@@ -16,13 +16,13 @@ pub const FORMAT: u32 = 1;
 /// The description of a bundle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Manifest {
-    /// [`FORMAT`].
+    /// The version of the bundle format, which is [`FORMAT`] in a new bundle.
     pub format: u32,
-    /// The finding.
+    /// The finding that the bundle reproduces.
     pub finding: Finding,
     /// The executable.
     pub program: InnerPath,
-    /// `argv[0]`.
+    /// The name under which the program is started (`argv[0]`).
     pub name: Word,
     /// The arguments.
     pub arguments: Vec<Word>,
@@ -30,20 +30,20 @@ pub struct Manifest {
     pub directory: InnerPath,
     /// The environment variables that the run depends on.
     pub environment: Vec<(Word, Word)>,
-    /// Further variables that it depends on, whose values are withheld: the name and the length of each.
+    /// Further variables that the run depends on, but whose values are kept out of the bundle: the name and value length of each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withheld: Vec<(Word, u16)>,
     /// The shell command that prepares the run.
     pub setup: Option<String>,
-    /// The client of a server.
+    /// The client command to run against the program, if the program is a server.
     pub client: Option<Client>,
-    /// Whether child processes are controlled.
+    /// Whether child processes also run under deadheat's scheduler.
     pub follow: bool,
-    /// The random numbers and times that an exploration chose.
+    /// The random numbers and clock readings that input exploration chose for the program.
     pub values: Vec<(u32, Vec<Option<u8>>)>,
     /// The bundled shared libraries, in load order.
     pub libraries: Vec<InnerPath>,
-    /// The bundled programs that the first one starts.
+    /// The bundled programs that the main program starts as child processes.
     pub children: Vec<InnerPath>,
     /// The libraries that are expected on the replaying machine, each with a hash of the recorded version.
     pub system_libraries: Vec<(String, u64)>,
@@ -51,7 +51,7 @@ pub struct Manifest {
     pub relocations: Vec<(Word, InnerPath)>,
     /// The stack space that the original command and environment took.
     pub stack: StackUse,
-    /// What the recorded run showed.
+    /// The signature of the recorded run, which a replay must match.
     pub expected: Signature,
 }
 
@@ -89,13 +89,13 @@ impl From<Word> for Spelling {
 pub struct InnerPath(PathBuf);
 
 impl InnerPath {
-    /// Checks a path from a bundle.
+    /// Validates a path read from a bundle. Returns `None` if it is absolute or contains `..`.
     pub fn new(path: &Path) -> Option<InnerPath> {
         let is_inner = |part| matches!(part, Component::Normal(_) | Component::CurDir);
         path.components().all(is_inner).then(|| InnerPath::mirroring(path))
     }
 
-    /// The place of an absolute path below `root/`. Bundles hold no links, so `..` is resolved by name.
+    /// Maps an absolute path to its location below the bundle's `root/`. Bundles hold no links, so `..` is resolved lexically.
     pub fn mirroring(path: &Path) -> InnerPath {
         let mut inner = PathBuf::new();
         for part in path.components() {
@@ -139,20 +139,20 @@ impl<T: AsRef<OsStr>> From<&T> for Word {
     }
 }
 
-/// What makes two runs the same execution. It holds no address and no path.
+/// The properties that two runs must share to count as the same execution. A signature contains no address and no path.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signature {
-    /// The hash of the schedule; none for a finding whose runs vary with a client.
+    /// The hash of the schedule, or `None` if a client process makes the schedule vary between runs.
     pub schedule_hash: Option<u64>,
     /// How the run failed.
     failure: Option<HarmKind>,
-    /// Its exit status.
+    /// The exit status of the run.
     status: Option<i32>,
     /// Whether two threads were paused at racing accesses.
     met: bool,
-    /// Whether it had unordered accesses.
+    /// Whether the run had conflicting accesses that no synchronisation ordered.
     unordered: bool,
-    /// Whether it misused synchronisation.
+    /// Whether the run misused a synchronisation primitive.
     misused: bool,
     /// The hash of the standard output, if an oracle rejected it.
     output: Option<u64>,

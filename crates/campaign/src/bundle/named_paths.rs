@@ -31,11 +31,11 @@ const SYSTEM: [&str; 16] = [
 const SEPARATORS: &[u8] = b"=:, \t\n'\";&|<>()@";
 /// Directories that are never searched for input files.
 const SKIPPED: [&str; 3] = [".git", ".deadheat", "CMakeFiles"];
-/// The limits of the search in one directory tree.
+/// The maximum number of entries that are collected from one directory tree when searching for input files.
 const NEARBY_ENTRIES: usize = 3_000;
 const NEARBY_BYTES: u64 = 64 << 20;
 
-/// Files and directories by their places below `root/`.
+/// Files and directories, keyed by their paths below the bundle's `root/`.
 pub type Tree = BTreeMap<InnerPath, Source>;
 
 /// Whether a path belongs to the operating system.
@@ -44,23 +44,23 @@ pub fn is_system(path: &Path) -> bool {
     path == Path::new("/") || SYSTEM.iter().any(|directory| path.starts_with(directory))
 }
 
-/// The paths of one command.
+/// The files and directories that one command refers to, classified by how they are bundled.
 #[derive(Debug, Default)]
 pub struct NamedPaths {
-    /// What is bundled in any case.
+    /// The files and directories that are always bundled.
     pub required: Tree,
-    /// Files that only a part of a word names; they are bundled if the run needs them.
+    /// Files whose path is only a part of an argument or a variable's value. They are bundled only if the run needs them.
     pub optional: Tree,
-    /// The directories that words name.
+    /// The directories that arguments, variables or shell commands name.
     pub directories: Vec<PathBuf>,
     /// The absolute paths to rewrite.
     pub relocations: BTreeMap<Word, InnerPath>,
-    /// What the run must not find, although it exists.
+    /// Paths that must be missing in the replay, although they may exist on this machine.
     pub absent: Vec<PathBuf>,
 }
 
 impl NamedPaths {
-    /// Adds an entry of the input's files.
+    /// Adds one file entry of a stored input. `name` encodes the path and its kind: file, directory, link or absent.
     pub fn restore(&mut self, name: &[u8], contents: &[u8], directory: &Path) {
         let (name, kind) = restored::parse(name);
         let path = directory.join(name);
@@ -135,7 +135,7 @@ impl NamedPaths {
     }
 }
 
-/// The files and directories below one, the nearest first, up to a limit.
+/// Collects the files and directories below `top` breadth-first, up to limits on their number and total size.
 pub fn nearby(top: &Path) -> Tree {
     let (mut tree, mut bytes_left) = (Tree::new(), NEARBY_BYTES);
     let mut pending = VecDeque::from([top.to_path_buf()]);
@@ -156,7 +156,7 @@ pub fn nearby(top: &Path) -> Tree {
     tree
 }
 
-/// Rewrites the absolute paths in a word to their places below `root`.
+/// Rewrites the absolute paths in an argument, a variable's value or a shell command to their locations below `root`.
 pub fn relocate(word: &OsStr, relocations: &[(Word, InnerPath)], root: &Path) -> OsString {
     let word = word.as_bytes();
     let (mut result, mut at) = (Vec::new(), 0);

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 /// The maximum number of runs that look for unneeded files.
 const FILE_TRIALS: usize = 200;
-/// A trial may take this many times as long as the recorded run, and at least [`MIN_TRIAL`].
+/// A trial replay during packing may take this many times as long as the recorded run, and at least [`MIN_TRIAL`].
 const TRIAL_FACTOR: u32 = 20;
 const MIN_TRIAL: Duration = Duration::from_secs(10);
 
@@ -55,7 +55,7 @@ pub enum PackError {
 /// A reason why a bundle may not replay elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Caveat {
-    /// The run from the bundle was another execution.
+    /// The replay from the bundle differed from the recorded execution.
     NotRepeated,
     /// The run from the bundle loaded these files from their original places.
     AbsolutePaths(Vec<PathBuf>),
@@ -64,11 +64,11 @@ pub enum Caveat {
 /// A bundle that was written.
 #[derive(Debug)]
 pub struct Packed {
-    /// Its manifest.
+    /// The manifest of the bundle.
     pub manifest: Manifest,
-    /// The original paths of its files.
+    /// The original paths of the bundled files.
     pub files: Vec<PathBuf>,
-    /// What the check of the written file showed.
+    /// A problem that the trial replay of the written bundle revealed, if any.
     pub caveat: Option<Caveat>,
 }
 
@@ -138,7 +138,7 @@ impl Packer<'_> {
         }
     }
 
-    /// Repeats the execution at its original place.
+    /// Replays the execution with the original files, outside any bundle. Returns the run if `is_same` accepts it.
     fn repeat(&self, program: &Program, is_same: impl Fn(&Run) -> bool) -> Result<Option<Run>, PackError> {
         self.check_interrupt()?;
         let stage = || Ok(Stage::new(program.clone(), self.options.clone())?);
@@ -155,7 +155,7 @@ impl Packer<'_> {
         self.repeat(&self.program, is_same)?.ok_or(PackError::NotRepeated)
     }
 
-    /// The setup command and the client's.
+    /// The setup command and the client command, where present.
     fn commands(&self) -> impl Iterator<Item = &str> {
         let client = self.options.client.iter().map(|client| &client.command);
         self.options.setup.iter().chain(client).map(String::as_str)
@@ -193,7 +193,7 @@ impl Packer<'_> {
         [kept, others].concat()
     }
 
-    /// The manifest, and the paths that the command names or the run loaded.
+    /// Builds the manifest, and collects the paths that the command names or that the run loaded.
     fn describe(&self, recorded: &Run, variables: &[Variable]) -> (Manifest, NamedPaths) {
         let program = &self.program;
         let directory = program.directory.canonicalize().unwrap_or(program.directory.clone());
@@ -307,7 +307,7 @@ impl Packer<'_> {
         mirrored.chain(own).collect()
     }
 
-    /// Replays the written file.
+    /// Replays the written bundle, and returns a reason why it may not replay elsewhere, if there is one.
     fn check(&self, file: &Path) -> Result<Option<Caveat>, BundleError> {
         let first = Unpacked::open(file)?;
         let replayed = unpacked::replay(&first, || Unpacked::open(file), &self.options);
@@ -335,9 +335,9 @@ impl Packer<'_> {
 struct LoadedCode {
     /// The libraries to bundle: instrumented ones, and all outside the system's directories.
     libraries: Vec<PathBuf>,
-    /// The instrumented programs that it started.
+    /// The instrumented programs that the run started as child processes.
     children: Vec<PathBuf>,
-    /// The other libraries.
+    /// The uninstrumented system libraries, which are not bundled.
     system: Vec<PathBuf>,
 }
 

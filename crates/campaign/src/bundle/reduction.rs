@@ -3,8 +3,8 @@
 //! This is the complement step of delta debugging (Zeller and Hildebrandt, TSE 2002): drop ever smaller chunks while the
 //! test passes. It takes about 2k log n tests if k of n items are needed.
 
-/// A subset that passes the test, given that the whole set does. No single item can be dropped from it, unless the tests
-/// ran out first.
+/// Returns a subset of `items` that `passes` accepts, given that it accepts the whole set. No single item can be dropped from the subset,
+/// unless the limit of `tests_left` tests was reached first.
 pub fn needed<T: Clone>(mut items: Vec<T>, mut tests_left: usize, mut passes: impl FnMut(&[T]) -> bool) -> Vec<T> {
     let mut size = items.len();
     while size > 0 {

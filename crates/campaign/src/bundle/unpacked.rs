@@ -20,17 +20,17 @@ use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// The names of a bundle's entries.
+/// The name of the manifest entry in a bundle. The names of the other entries follow.
 pub(super) const MANIFEST: &str = "manifest.json";
 pub(super) const SCHEDULE: &str = "schedule";
 pub(super) const STDIN: &str = "stdin";
 pub(super) const ROOT: &str = "root";
 
 const LIBRARY_PATH: &str = "LD_LIBRARY_PATH";
-/// Rounds of runs for a finding whose runs vary with a client.
+/// The maximum number of rounds of replay attempts for a finding whose schedule varies between runs because of a client process.
 const VARYING_ROUNDS: usize = 3;
 
-/// The entry `schedule`.
+/// The contents of a bundle's `schedule` entry: the encoded plan and the recorded thread switches.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Schedule {
     pub plan: Vec<u8>,
@@ -43,7 +43,7 @@ pub(super) struct Schedule {
 #[derive(Debug)]
 pub struct Unpacked {
     directory: TempDir,
-    /// What it runs.
+    /// The manifest, which describes the command to run and the expected result.
     pub manifest: Manifest,
     /// The recorded execution. Its program and input hashes are 0.
     pub execution: Execution,
@@ -53,9 +53,9 @@ pub struct Unpacked {
 /// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
-    /// The last run.
+    /// The run of the last replay attempt.
     pub run: Run,
-    /// Whether it was the recorded execution.
+    /// Whether the replay reproduced the recorded execution.
     pub is_same: bool,
 }
 
@@ -72,7 +72,7 @@ impl Unpacked {
         Unpacked::load(directory)
     }
 
-    /// The same for entries that are not archived yet.
+    /// Copies entries that are not archived yet to a temporary directory, and checks them like an unpacked bundle.
     pub(super) fn of(entries: &Entries) -> Result<Unpacked, BundleError> {
         let directory = temporary()?;
         archive::copy(entries, directory.path()).map_err(BundleError::Unpack)?;
@@ -137,7 +137,7 @@ impl Unpacked {
         relocate(word.as_ref(), &self.manifest.relocations, &self.root())
     }
 
-    /// The program as it runs from here.
+    /// The program with its paths, arguments and environment rewritten to run from the unpacked directory.
     fn program(&self) -> Program {
         let manifest = &self.manifest;
         let variable = |(name, value): &(Word, Word)| (name.0.clone(), self.relocated(&value.0));
@@ -176,7 +176,7 @@ impl Unpacked {
         environment::complete(program, manifest.stack)
     }
 
-    /// A stage for one run. The bundle gives the setup command and the client, and `options` the rest.
+    /// Sets up the environment for one run. The bundle gives the setup command and the client, and `options` the rest.
     pub fn stage(&self, options: &StageOptions) -> Result<Stage, BundleError> {
         let command = |text: &String| self.relocated(text).to_string_lossy().into_owned();
         let client = |client: &Client| Client {
@@ -233,7 +233,7 @@ fn parse_manifest(bytes: Vec<u8>) -> Result<Manifest, BundleError> {
     serde_json::from_slice(text.as_bytes()).map_err(|error| in_manifest(&error))
 }
 
-/// Runs a bundle until a run is the recorded execution. `unpack` gives a fresh copy for each run after the first.
+/// Replays a bundle until a run matches the recorded one or the attempts run out. `unpack` gives a fresh copy for each later run.
 pub fn replay(
     first: &Unpacked,
     unpack: impl Fn() -> Result<Unpacked, BundleError>,
@@ -249,8 +249,8 @@ pub fn replay(
     repeat(&first.execution, finding.varies, stage, is_same)
 }
 
-/// Runs an execution by its policy and seed and, if that gives another run, by its recorded switches. A policy may name
-/// addresses, which differ with the system's libraries; the switches name none.
+/// Replays an execution from its scheduling policy and seed and, if that gives a different run, from its recorded thread switches. A policy
+/// may refer to addresses, which differ with the system's libraries; the switches refer to none.
 pub(super) fn repeat(
     execution: &Execution,
     varies: bool,

@@ -16,12 +16,12 @@ use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// A function with one of these words at the end of its name makes or ends an object, which no other thread may use then.
+/// Name suffixes of functions that construct or destroy an object, which no other thread may use at that time.
 const LIFETIME_WORDS: [&str; 12] = [
     "new", "init", "create", "default", "build", "builder", "destroy", "free", "drop", "fini", "deinit", "cleanup",
 ];
 
-/// Measures one run of a stage's program. `sites` are read again if the run has other modules.
+/// Runs the program once and measures its concurrency coverage. `sites` are read again if the run loaded different modules.
 pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harness_thread: bool) -> Concurrency {
     let mut plan = Plan::new(Mode::Schedule, Policy::Fifo).with_ending(ending);
     plan.extension.second.records_contention = true;
@@ -77,7 +77,7 @@ pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harnes
     coverage
 }
 
-/// Marks the lines that ran beside one of the `counted` threads. The caller of a lock wrapper counts too.
+/// Marks the lines that ran concurrently with a thread in the bit set `counted`. The caller of a lock wrapper is marked too.
 fn add_lines(files: &mut Files, sharing: &Sharing, stacks: &[Vec<Frame>], counted: u64) {
     for (one, stack) in sharing.uses.iter().zip(stacks) {
         if one.threads.iter().any(|(_, others)| others & counted != 0) {
@@ -89,7 +89,7 @@ fn add_lines(files: &mut Files, sharing: &Sharing, stacks: &[Vec<Frame>], counte
     }
 }
 
-/// The functions of one process. `stacks` has the user's frames of each use.
+/// Computes which functions of one process share state and which ran concurrently. `stacks` has the user's frames of each sampled use.
 fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
     let mut result = Functions::default();
     let mut numbers: HashMap<(String, String), u32> = HashMap::new();

@@ -4,15 +4,15 @@ use crate::program::input::Input;
 use deadheat_report::cause::{self, Origin, Sources};
 use deadheat_report::{Finding, marks};
 
-/// The key of a program and input that baselines compare.
+/// The key that identifies a program and its input when findings are compared with a baseline.
 pub fn command(input: &Input) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let arguments: Vec<String> = input.args.iter().map(|argument| text(argument)).collect();
     cause::command(&text(&input.file), &arguments, &input.stdin)
 }
 
-/// Sets the origin of a new finding. A failure without a stack, such as an exit status, has the same fingerprint in every
-/// program, so it is corrected by the origin.
+/// Sets the origin of a new finding. A failure without a stack, such as an exit status, would have the same fingerprint in every program,
+/// so the origin's key is mixed into its fingerprint.
 pub fn locate(finding: &mut Finding, command: &str, sources: &mut Sources) {
     let origin = Origin::of(finding, Some(command), sources);
     let mut frames = finding.ended_at.iter().flat_map(|end| &end.stack);

@@ -11,27 +11,27 @@ use deadheat_confirm::Program;
 use deadheat_explore::edits::Bytes;
 use std::collections::VecDeque;
 
-/// Combinations that run in one step of the exploration.
+/// The number of combined command lines that run in one step of the exploration.
 const ROUND: usize = 2;
 
 #[derive(Default)]
 pub(super) struct Combinations {
-    /// What the command lines that reach new code have added to the given one.
+    /// For each command line that reached new code, the arguments that it added to the user's command line.
     additions: Vec<Vec<Bytes>>,
-    /// The command lines that were the first to start more threads than the given one.
+    /// The command lines that each started more threads than any earlier one, including the user's.
     threaded: Vec<Vec<Bytes>>,
     most_threads: u32,
-    /// The inputs that wait for their run.
+    /// The combined inputs that have not been run yet.
     pub due: VecDeque<Program>,
 }
 
 impl Combinations {
-    /// The last `count` additions.
+    /// The last `count` lists of added arguments that reached new code.
     pub fn latest(&self, count: usize) -> &[Vec<Bytes>] {
         &self.additions[self.additions.len().saturating_sub(count)..]
     }
 
-    /// Takes in an input that has reached new code.
+    /// Records the arguments that an input which reached new code added to `given`, and queues their combinations with threaded inputs.
     pub fn add(&mut self, given: &Program, program: &Program) {
         let (own, all) = (arguments(given), arguments(program));
         let mut added = all.clone();
@@ -48,7 +48,7 @@ impl Combinations {
         self.additions.push(added);
     }
 
-    /// Takes in any input.
+    /// Records an input's thread count. If it is a new maximum, queues the input's combinations with the arguments that reached new code.
     pub fn note_threads(&mut self, given: &Program, program: &Program, run: &TracedRun) {
         let threads = run.threads.min(ENOUGH_THREADS);
         if !run.succeeded || threads <= self.most_threads {
@@ -64,7 +64,7 @@ impl Combinations {
     }
 }
 
-/// The input with both lists of arguments, in either order.
+/// Two variants of `given` whose arguments are `base` and `added`, concatenated in either order.
 fn both(given: &Program, base: &[Bytes], added: &[Bytes]) -> [Program; 2] {
     [[base, added].concat(), [added, base].concat()].map(|all| with_arguments(given, all))
 }

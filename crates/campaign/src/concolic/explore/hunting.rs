@@ -1,4 +1,4 @@
-//! The exploration as a source for a session.
+//! Makes input exploration a `Source`, from which a session draws the inputs to test.
 //!
 //! Failures of explored inputs are yielded as findings when they appear. Inputs with new candidates are yielded after the
 //! exploration or after half of the budget, and the exploration then gets the time that their hunts leave. With
@@ -52,7 +52,7 @@ impl Explorer<'_> {
         Ok(())
     }
 
-    /// The inputs that ran new code with threads and gave no new candidate. A few schedules do not show that they have no race.
+    /// The inputs that ran new code with threads but gave no new race candidate. The few schedules tried do not rule out a race.
     pub(super) fn unhunted(&self) -> Vec<usize> {
         let chosen = self.threaded_edges.chosen();
         let has_failed = |number: &usize| self.bad.iter().any(|(failed, ..)| failed == number);
@@ -61,7 +61,7 @@ impl Explorer<'_> {
             .collect()
     }
 
-    /// Whether the exploration should pause for hunts.
+    /// Whether the exploration should pause so that the session can test the inputs found so far.
     pub(super) fn is_hunt_due(&self) -> bool {
         let is_late = self.first_half.is_over();
         let waiting = self.hunted.len() + usize::from(is_late && !self.hunted.contains(&0));
@@ -70,7 +70,7 @@ impl Explorer<'_> {
             && self.queue.yielded < waiting.min(MAX_INPUTS)
     }
 
-    /// The next hunt during the exploration.
+    /// The next input to test while the exploration is still in progress.
     fn early_task(&mut self) -> Result<Item, HuntError> {
         if !self.first_half.is_over() {
             return self.next_task(EARLY_HUNT_DIVISOR);

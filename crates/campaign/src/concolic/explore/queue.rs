@@ -1,4 +1,4 @@
-//! Which explored inputs wait for a hunt.
+//! Tracks which explored inputs still wait to be tested for concurrency bugs.
 
 use deadheat_report::Finding;
 
@@ -7,19 +7,19 @@ use deadheat_report::Finding;
 pub(super) struct Queue {
     /// Whether the exploration itself has ended.
     pub(super) is_explored: bool,
-    /// Whether it has ended because nothing was left.
+    /// Whether the exploration ended because it had nothing left to try.
     pub(super) is_exhausted: bool,
-    /// Entries of `Explorer::hunted` that were yielded.
+    /// The number of entries of `Explorer::hunted` that were handed to the session.
     pub yielded: usize,
-    /// Inputs with new candidates beyond [`MAX_INPUTS`].
+    /// The number of inputs with new race candidates that were dropped because they exceeded [`MAX_INPUTS`].
     pub(super) dropped: usize,
-    /// Entries of `Explorer::bad` that were run again.
+    /// The number of failing inputs in `Explorer::bad` that were run again to reproduce the failure.
     pub examined: usize,
-    /// Those that did not fail again.
+    /// The number of failing inputs that did not fail again when they were rerun.
     pub unrepeated: u64,
-    /// Those that did, until they are yielded.
+    /// The findings for reproduced failures that have not been handed to the session yet.
     pub findings: Vec<Finding>,
 }
 
-/// Maximum inputs with new candidates that one session hunts with.
+/// The maximum number of inputs with new race candidates that one session tests.
 pub(super) const MAX_INPUTS: usize = 64;

@@ -1,4 +1,4 @@
-//! Postpones inputs that run much longer than the given one.
+//! Postpones explored inputs that run much longer than the input that the user gave.
 //!
 //! The solver and the edits soon reach numbers such as a thread count or a number of rounds, and each such input would take
 //! the whole time limit in each of its runs. So a new input first gets a short limit. If it needs more, it waits until nothing
@@ -11,17 +11,17 @@ use deadheat_explore::Next;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// The short limit is this many times the given input's run, and at least [`MIN_LIMIT`].
+/// A new input first gets a time limit of this many times the run time of the user's input, and at least [`MIN_LIMIT`].
 const FACTOR: u32 = 20;
 const MIN_LIMIT: Duration = Duration::from_secs(1);
-/// While other inputs are left, slow ones get at most one part in this many of the time.
+/// While other inputs are left, slow ones get at most 1/N of the time.
 const SHARE: u32 = 4;
 
 #[derive(Default)]
 pub(super) struct SlowInputs {
-    /// The short limit; none if all inputs get the full one.
+    /// The short time limit for the first run of a new input, or `None` if all inputs get the full limit.
     pub limit: Option<Duration>,
-    /// Each input, with the branch flip that it was made for.
+    /// The postponed inputs, each with the branch flip that it was generated for, if any.
     waiting: VecDeque<(Program, Option<Next>)>,
     spent: Duration,
 }
@@ -31,7 +31,7 @@ impl SlowInputs {
         self.waiting.len()
     }
 
-    /// The flips that still have to be tried.
+    /// The branch flips whose inputs are postponed.
     pub fn flips(&self) -> impl Iterator<Item = &Next> {
         self.waiting.iter().filter_map(|(_, flip)| flip.as_ref())
     }
@@ -44,13 +44,13 @@ impl Explorer<'_> {
         edited.map(|(program, _)| program).chain(&self.editing.combinations.due)
     }
 
-    /// Whether inputs may be postponed. A search that is bounded by a count must not depend on the clock, and pruning
-    /// needs each path in its turn.
+    /// Whether slow inputs may be postponed. A search that is bounded by a count must not depend on the clock, and pruning needs the paths
+    /// in their original order.
     pub(super) fn may_postpone(&self) -> bool {
         self.budget.deadline().is_some() && self.how.inputs.is_none() && self.how.prune == Prune::Off
     }
 
-    /// Sets the short limit by the run of the given input.
+    /// Derives the short time limit for new inputs from the run time of the user's input.
     pub(super) fn set_short_limit(&mut self, given: &Traced) {
         let limit = given.iter().flatten().next().map(|run| run.elapsed * FACTOR);
         let limit = limit.map(|limit| limit.max(MIN_LIMIT));
@@ -66,7 +66,7 @@ impl Explorer<'_> {
         is_slow
     }
 
-    /// Runs one postponed input if nothing else is `left` or its time has come, and returns whether it did.
+    /// Runs one postponed input if no other work is `left` or slow inputs are below their share of the time. Returns whether it did.
     pub(super) fn run_slow_input(&mut self, left: bool) -> bool {
         // One symbolic run and two for detection.
         let cost = self.symbolic.limit() * 3;

@@ -10,28 +10,28 @@ use deadheat_wire::flow::Node;
 use deadheat_wire::trace::{Trace, note};
 use std::collections::BTreeSet;
 
-/// Distances are compared by their logarithms, so that flips which were tried less often still get their turn. A branch in a
-/// library is not in the graph, and counts as this far away.
+/// The distance to a goal that is assumed for a branch in a library, which is not in the control-flow graph. Distances are compared by
+/// their logarithms, so that flips which were tried less often still get chosen.
 const LIBRARY_DISTANCE: u32 = 5;
-/// Windows of watched memory (`runtime`, `concolic/sharing.rs`).
+/// The maximum number of memory ranges (windows) in which runs record accesses; see `concolic/sharing.rs` in `runtime`.
 const MAX_WINDOWS: usize = 8;
 
-/// What runs with threads have shown.
+/// The data from multithreaded runs that steers the input search toward code that has not run concurrently yet.
 #[derive(Default)]
 pub(super) struct Steering {
     flow: Option<Flow>,
-    /// Rows of the branches that have run concurrently.
+    /// The coverage table indices of the branches that have run while there was a second thread.
     concurrent: BTreeSet<usize>,
     has_threads: bool,
     goals: Vec<Node>,
-    /// Inputs after which distances may be computed again. That takes long in a large program, so the intervals grow.
+    /// The input count at which distances to goals may be recomputed. That takes long in a large program, so the intervals grow.
     due: usize,
-    /// The windows in which further runs note accesses at concrete addresses.
+    /// The memory ranges (windows) in which later runs record accesses at concrete addresses.
     pub windows: BTreeSet<Vec<u8>>,
 }
 
 impl Steering {
-    /// Takes in the windows around a run's symbolic addresses; whether one is new.
+    /// Adds the memory ranges around a run's symbolic addresses to the monitored ranges. Returns whether any is new.
     pub(super) fn watch(&mut self, trace: &Trace) -> bool {
         let before = self.windows.len();
         for (_, window) in trace.notes(note::WINDOW) {
@@ -44,7 +44,7 @@ impl Steering {
 }
 
 impl Explorer<'_> {
-    /// Takes in a run whose coverage was counted, and aims the search anew if the goals have changed.
+    /// Records a run whose coverage has been counted, and recomputes the search's distances if the goals have changed.
     pub(super) fn steer(&mut self, trace: &Trace, has_threads: bool) {
         let steering = &mut self.steering;
         let rows = trace.notes(note::CONCURRENT).flat_map(|(_, rows)| rows.as_chunks().0);

@@ -1,4 +1,4 @@
-//! The parts of an input that mutation and editing change as texts, and the words that they use.
+//! The parts of an input that mutation and editing change as byte strings, and the dictionary words that they insert.
 
 use crate::program::explored_input::{set_variable, variable};
 use deadheat_confirm::Program;
@@ -10,10 +10,10 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::Path;
 
-/// Words that are read from each of a program's two lists.
+/// The maximum number of dictionary words that are read from each list: that of the program's own code and that of its dependencies.
 const MAX_WORDS: usize = 4_000;
 
-/// A text of an input.
+/// A part of an input that can be changed as a byte string: standard input, a file, a variable or an argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Text {
     Stdin,
@@ -26,7 +26,7 @@ pub(super) enum Text {
 }
 
 impl Text {
-    /// The text that a source of this path is, or is the length of.
+    /// The part of the input whose contents or length the symbolic source `number` stands for in this path.
     pub(super) fn of_source(number: u32, path: &RunPath) -> Option<Text> {
         let number = source::of_length(number).unwrap_or(number);
         let name = || path.names.get(&number).cloned();
@@ -39,7 +39,7 @@ impl Text {
         }
     }
 
-    /// The texts that a run has read.
+    /// The parts of the input that a run has read.
     pub(super) fn all(path: &RunPath) -> Vec<Text> {
         let sources = path.values.keys().map(|symbol| symbol.source);
         let sources: BTreeSet<u32> = sources.map(|n| source::of_length(n).unwrap_or(n)).collect();
@@ -62,7 +62,7 @@ impl Text {
         }
     }
 
-    /// The program with other contents of this text.
+    /// Returns a copy of `program` in which this part of the input is replaced by `bytes`.
     pub(super) fn replaced(&self, program: &Program, bytes: Vec<u8>) -> Program {
         let mut program = program.clone();
         match self {

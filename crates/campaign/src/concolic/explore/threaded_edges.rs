@@ -2,17 +2,17 @@
 //!
 //! Under the default schedule, one worker of a pool often takes every job, so a race between two jobs gives no candidate.
 //! More schedules for every input would triple the cost. So they go to each input that is the first to take some branch edge
-//! of the program's own code with a second thread, or with a third. If the exploration comes to its end, those inputs are hunted too.
+//! of the program's own code with a second thread, or with a third. If the exploration finishes, those inputs get a full hunt too.
 
 use crate::concolic::coverage::Coverage;
 use deadheat_wire::flow::is_dependency;
 use std::collections::BTreeSet;
 
-/// The main thread and two that race with each other.
+/// The thread count above which runs are not distinguished: the main thread and two that race with each other.
 pub(super) const ENOUGH_THREADS: u32 = 3;
 
 pub(super) struct ThreadedEdges {
-    /// For each edge, in the order of a run's hits, the most threads of a run that took it.
+    /// For each branch edge, indexed like a run's hit counters, the highest thread count of a run that took it.
     threads: Vec<u32>,
     chosen: BTreeSet<usize>,
 }
@@ -27,7 +27,7 @@ impl ThreadedEdges {
         }
     }
 
-    /// Takes in the run of an input.
+    /// Records the run of an input, and chooses the input if it took some edge with more threads than any earlier run.
     pub fn add(&mut self, input: usize, hits: &[u8], threads: u32) {
         let threads = threads.min(ENOUGH_THREADS);
         for (most, hits) in self.threads.iter_mut().zip(hits) {
@@ -38,7 +38,7 @@ impl ThreadedEdges {
         }
     }
 
-    /// Chooses inputs whose runs are not known.
+    /// Chooses these inputs for detection under more schedules unconditionally, because their edge hits are not known.
     pub fn choose(&mut self, inputs: &[usize]) {
         self.chosen.extend(inputs);
     }
