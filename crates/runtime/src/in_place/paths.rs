@@ -1,6 +1,6 @@
-//! The system calls of a run in place that take a path.
+//! Emulates the system calls that take a path, for in-place runs (runs in a worker process that restores its memory instead of forking).
 //!
-//! A run may change only files that no later run sees. It could be abandoned before it has cleaned up, and would then be made again.
+//! A run may change only files that no later run sees, because it could be abandoned before it has cleaned up, and is then repeated.
 #![allow(non_upper_case_globals)]
 
 use super::Layer;
@@ -30,7 +30,7 @@ const ALIKE: [&[u8]; 9] = [
     b"limits",
 ];
 
-/// Whether the file lies on an overlay, and its path without links. There is no result if it does not exist.
+/// Returns whether the file lies on an overlay file system, and its path with symbolic links resolved. `None` if it does not exist.
 fn resolve(directory: c_int, path: &[u8]) -> Option<(bool, Path)> {
     let (mut text, mut link) = (Path::try_from(path).ok()?, ArrayString::<32>::new());
     text.try_extend_from_slice(if path.is_empty() { b".\0" } else { b"\0" })
@@ -56,7 +56,7 @@ fn parent(path: &[u8]) -> &[u8] {
         .map_or(0, |at| at + 1)]
 }
 
-/// Whether the tool undoes a change of this path: it lies on an overlay, or among the directories of runs, of which `own` is one.
+/// Whether the tool undoes changes to this path: it lies on an overlay file system, or below the parent of `own`, the run's own directory.
 fn is_private(directory: c_int, path: &[u8], own: &[u8]) -> bool {
     // Nothing can be changed in a directory that does not exist.
     let Some((is_on_overlay, path)) = resolve(directory, path).or_else(|| resolve(directory, parent(path))) else {
@@ -120,7 +120,8 @@ impl Layer {
         })
     }
 
-    /// The run uses this path below `/proc`, where it could see that it has no kernel threads.
+    /// Handles an access to this path below `/proc`. Abandons the in-place run if the file could reveal that its threads are no kernel
+    /// threads.
     fn looks_at_process(&mut self, path: &[u8]) {
         let mut own = ArrayString::<16>::new();
         let _ = write!(own, "{}", self.pid);

@@ -1,11 +1,11 @@
-//! Memory for the copies that snapshots keep. It is read-only once it is sealed, so a wild write of a run cannot change later runs.
+//! A bump allocator for the data of snapshots. Sealed memory is read-only, so a wild write in one run cannot affect later runs.
 
 use super::control::{OWN, PAGE};
 use crate::base::sys::sys;
 
 const SIZE: u64 = 3 << 30;
 
-/// One of the four pools at the end of the layer's own addresses.
+/// A bump allocator for snapshot data. Four such pools lie at the end of the address range reserved for in-place runs.
 pub struct Pool {
     start: u64,
     used: u64,
@@ -13,7 +13,7 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// The pool with this number, which is empty.
+    /// Creates an empty pool. `number` selects which of the four address ranges it uses.
     pub fn new(number: u64) -> Pool {
         Pool {
             start: OWN.end - (number + 1) * SIZE,
@@ -22,12 +22,12 @@ impl Pool {
         }
     }
 
-    /// The bytes that it holds.
+    /// The number of bytes that are allocated in the pool.
     pub fn size(&self) -> u64 {
         self.used
     }
 
-    /// Room for `count` values, which the caller must write.
+    /// Allocates uninitialised space for `count` values, which the caller must write.
     pub fn room<T>(&mut self, count: usize) -> *mut T {
         let at = self.used.next_multiple_of(align_of::<T>() as u64);
         self.used = at + (count * size_of::<T>()) as u64;
@@ -37,7 +37,7 @@ impl Pool {
         (self.start + at) as *mut T
     }
 
-    /// A copy, which lives until the pool is cleared.
+    /// Copies the values into the pool. The copy lives until the pool is cleared.
     pub fn keep<T: Copy>(&mut self, values: &[T]) -> &'static [T] {
         let copy = self.room(values.len());
         // SAFETY: the room that was just taken.
@@ -55,10 +55,10 @@ impl Pool {
         unsafe { sys!(libc::SYS_mprotect, self.start + from, self.used - from, libc::PROT_READ) };
     }
 
-    /// Forgets all copies.
+    /// Discards all copies, and makes the pool's memory writable again.
     ///
     /// # Safety
-    /// None of them is used again.
+    /// No copy that the pool has returned is used again.
     pub unsafe fn clear(&mut self) {
         // SAFETY: the pool's own pages.
         unsafe {

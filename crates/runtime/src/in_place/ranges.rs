@@ -3,7 +3,7 @@
 use arrayvec::ArrayVec;
 use core::ops::Range;
 
-/// A range and its value.
+/// An address range and the value that it maps to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Piece<T> {
     pub start: u64,
@@ -13,7 +13,7 @@ pub struct Piece<T> {
 
 pub const CAPACITY: usize = 2048;
 
-/// The pieces ascend, and two that touch have different values.
+/// A map from address ranges to values. The ranges are sorted, and two adjacent ones have different values.
 pub struct Ranges<T>(ArrayVec<Piece<T>, CAPACITY>);
 
 impl<T: Copy + Eq> Ranges<T> {
@@ -21,7 +21,7 @@ impl<T: Copy + Eq> Ranges<T> {
         &self.0
     }
 
-    /// Takes the pieces of another map.
+    /// Replaces the contents of this map with the pieces of another map.
     pub fn replace(&mut self, pieces: &[Piece<T>]) {
         self.0.clear();
         let _ = self.0.try_extend_from_slice(pieces);
@@ -32,7 +32,7 @@ impl<T: Copy + Eq> Ranges<T> {
         first..first + self.0[first..].partition_point(|piece| piece.start < range.end)
     }
 
-    /// The pieces that have an address in this range.
+    /// The entries of the map that overlap this address range.
     pub fn overlapping(&self, range: &Range<u64>) -> &[Piece<T>] {
         &self.0[self.indices(range)]
     }
@@ -52,7 +52,7 @@ impl<T: Copy + Eq> Ranges<T> {
         }
     }
 
-    /// Gives a range this value, or none. Returns false if there is no room.
+    /// Maps a range to this value, or removes it for `None`. Returns false if the map is full.
     #[must_use]
     pub fn set(&mut self, range: Range<u64>, value: Option<T>) -> bool {
         if self.0.remaining_capacity() < 2 || range.is_empty() {

@@ -1,7 +1,9 @@
-//! Lets the C library's system calls jump to the layer. Their signals would take a sixth of a short run.
+//! Patches the C library's system calls to jump straight to the emulation layer. Trapping each by a signal would take a sixth of a short
+//! run.
 //!
-//! A signal shows where a `syscall` instruction is. If a `mov eax` with the call's number precedes it, that becomes a jump to a stub in
-//! the unused rest of the library's last page of code. The `syscall` itself stays, for whatever jumps to it.
+//! The signal of a trapped call shows where a `syscall` instruction is. If a `mov eax` with the call's number precedes it, the `mov` is
+//! replaced by a jump to a stub in the unused rest of the library's last page of code. The `syscall` itself stays, for code that jumps to
+//! it.
 
 use super::calls::{Call, Caller};
 use super::control::{OWN, PAGE};
@@ -13,7 +15,7 @@ use core::sync::atomic::Ordering::Relaxed;
 
 const MOVE: u8 = 0xb8;
 const JUMP: u8 = 0xe9;
-/// The lengths of the `mov` with the `syscall`, and of a stub.
+/// The lengths in bytes of a patch site (the `mov eax` and the `syscall`), and of a stub.
 const SITE: u64 = 7;
 const STUB: u64 = 26;
 
@@ -63,7 +65,7 @@ extern "C" fn emulate(number: i64, arguments: &[usize; 6], stack_pointer: u64) -
     result
 }
 
-/// The code of the C library. Its end moves with each stub.
+/// The address range of the C library's code, in which system calls are patched. The range grows with each stub that is appended.
 pub struct Shortcuts(Range<u64>);
 
 impl Shortcuts {
@@ -74,12 +76,12 @@ impl Shortcuts {
         Shortcuts(library.and_then(|mut image| image.code.pop()).unwrap_or_default())
     }
 
-    /// The pages that it may change.
+    /// The pages of the C library that patching may change.
     pub fn pages(&self) -> Range<u64> {
         self.0.start / PAGE * PAGE..self.0.end.next_multiple_of(PAGE)
     }
 
-    /// Gives a call a shortcut if it can have one. It goes on at the address `next`.
+    /// Patches a system call to jump directly to the emulation layer, if possible. `next` is the address after its `syscall` instruction.
     pub fn add(&mut self, number: i64, next: u64) {
         let needs_context = [
             libc::SYS_clone,

@@ -1,4 +1,4 @@
-//! Signal actions, masks and stacks of a run in place, and the delivery of faults and of signals that a thread sends to itself.
+//! Emulates signal actions, masks and stacks for in-place runs, and delivers faults and the signals that a thread sends to itself.
 //!
 //! The scheduler delivers all other signals itself, so none is ever pending here.
 
@@ -13,7 +13,7 @@ const SIGNALS: usize = 64;
 const RED_ZONE: u64 = 128;
 const UNBLOCKABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
 
-/// The offset at which the kernel puts the size of the vector state, in that state.
+/// The offset, within the vector register state of a signal frame, at which the kernel stores the size of that state.
 const VECTORS_SIZE_AT: usize = 468;
 
 const fn bit(signal: i32) -> u64 {
@@ -34,7 +34,7 @@ pub struct Action {
 pub struct Actions([Action; SIGNALS]);
 
 impl Actions {
-    /// Takes over the kernel's actions.
+    /// Initialises the table with the signal actions that are installed in the kernel.
     pub fn start(&mut self) {
         for (signal, action) in (1..).zip(&mut self.0) {
             // SAFETY: the kernel fills a structure of its own layout.
@@ -73,7 +73,7 @@ impl Actions {
     }
 }
 
-/// Gives `old` the present value, and replaces that with `new`. Each of the two is optional.
+/// Writes the current value to `old` unless that is null, and then replaces the current value with `new`, if given.
 unsafe fn exchange<T: Copy>(present: &mut T, new: Option<T>, old: *mut T) -> isize {
     if !old.is_null() {
         // SAFETY: the caller's pointer.
@@ -87,7 +87,7 @@ fn holds(stack: &libc::stack_t, pointer: u64) -> bool {
     pointer.wrapping_sub(stack.ss_sp as u64) < stack.ss_size as u64
 }
 
-/// The mask in a signal's context.
+/// A pointer to the signal mask that is saved in a signal handler's context.
 fn saved_mask(context: *mut libc::ucontext_t) -> *mut u64 {
     context
         .wrapping_byte_add(core::mem::offset_of!(libc::ucontext_t, uc_sigmask))
@@ -192,7 +192,7 @@ impl Layer {
         }
     }
 
-    /// Does what the kernel would do about a fault.
+    /// Delivers a fault as the kernel would: calls the program's handler, or ends the run if there is none or the signal is blocked.
     pub(super) fn deliver_fault(&mut self, signal: i32, trap: Trap<'_>) -> ! {
         if self.actions.of(signal).handler <= libc::SIG_IGN || self.fibers.running().mask & bit(signal) != 0 {
             leave(Event::Ended(signal));
@@ -242,7 +242,7 @@ impl Layer {
         }
     }
 
-    /// Emulates `rt_sigreturn`: the kernel loads the registers, but must not take the mask.
+    /// Emulates `rt_sigreturn`. The kernel restores the registers, but the saved signal mask must go only to the emulated thread.
     pub(super) fn return_from_handler(&mut self, trap: Trap<'_>) -> ! {
         let context = trap.context.uc_mcontext.gregs[libc::REG_RSP as usize] as *mut libc::ucontext_t;
         // SAFETY: a frame that `call_handler` has made.

@@ -1,4 +1,5 @@
-//! The states with which runs in place can begin: the worker's first, those before `main`, which commands share, and those at the end of recent start-ups.
+//! Snapshots from which in-place runs can begin: the worker's initial state, states before `main`, which commands share, and states at the
+//! end of recent start-ups.
 
 use super::Layer;
 use super::descriptors::Files;
@@ -10,45 +11,47 @@ use crate::base::report;
 use arrayvec::ArrayVec;
 use core::arch::asm;
 
-/// All snapshots of one sort are dropped when there are this many, or when they hold this many bytes.
+/// All snapshots of one kind (shared or not) are dropped when there are this many, or when they hold `MAX_BYTES` bytes.
 const MAX_SNAPSHOTS: usize = 32;
 const MAX_BYTES: u64 = 128 << 20;
-/// The limit in the worker of a checkpoint. There is one for each kind of run, and each keeps the set-ups of recent pytest tests.
+/// The byte limit for snapshots in a checkpoint's worker. Each kind of run has such a worker, which keeps the set-ups of recent pytest
+/// tests.
 const MAX_CHECKPOINT_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Copy)]
 struct Snapshot {
     key: u64,
-    /// It outlives the snapshots of start-ups, which use its pages.
+    /// Whether commands share this snapshot. A shared snapshot outlives the snapshots of start-ups, which use its pages.
     is_shared: bool,
     memory: Memory,
     main: Fiber,
     gs_base: u64,
     actions: Actions,
     files: Files,
-    /// The record file as far as it is written. It is empty where the tool prepares that file.
+    /// The contents of the record file at the time of the snapshot. Empty where the tool prepares that file.
     records: &'static [u8],
 }
 
 #[repr(C)]
 pub struct Snapshots {
-    /// The index of the one that was restored or taken last.
+    /// The index of the snapshot that was restored or taken last.
     restored: usize,
     pub is_of_checkpoint: bool,
     first_pool: Pool,
     shared_pool: Pool,
     pool: Pool,
-    /// The first one is never dropped.
+    /// All snapshots. The first, the worker's initial state, is never dropped.
     all: ArrayVec<Snapshot, { 2 * MAX_SNAPSHOTS }>,
 }
 
 impl Snapshots {
-    /// The index of the snapshot with this key, or of the first one.
+    /// The index of the snapshot with this key, or 0 (the worker's initial state) if there is none.
     pub fn index(&self, key: u64) -> usize {
         self.all.iter().position(|snapshot| snapshot.key == key).unwrap_or(0)
     }
 
-    /// Drops snapshots if no further one of this sort fits. The run descends from the first one, or from a shared one that stays.
+    /// Drops snapshots if no further one of this kind (shared or not) fits. The current run's parent snapshot stays: it is the first or a
+    /// shared one.
     fn make_room(&mut self, is_shared: bool) {
         let count = self.all.iter().filter(|one| one.is_shared == is_shared).count();
         let bytes = if is_shared { &self.shared_pool } else { &self.pool }.size();

@@ -25,7 +25,8 @@ pub struct Arguments {
 #[repr(C)]
 pub struct Waited([u64; 2]);
 
-/// The library also reads counters of its own that `notify` has changed, so the caller's next load must not be stale.
+/// Reports the atomic load that libstdc++ made during a wait. The library also reads counters of its own that `notify` has changed, so the
+/// caller's next load must not be stale.
 fn loaded(t: &Thread, arguments: &Arguments) {
     weak::barrier();
     if arguments.size > 0 && arguments.order != RELAXED {

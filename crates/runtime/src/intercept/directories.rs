@@ -1,4 +1,4 @@
-//! Calls that list directories or resolve paths inside the C library. They record the path, and count as its look-up.
+//! Intercepts C library functions that list directories or resolve paths. Each call records the path, and counts as a look-up of it.
 
 use super::interpose;
 use crate::base::real::real;

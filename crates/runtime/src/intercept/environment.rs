@@ -1,6 +1,6 @@
-//! `getenv`: records the names that a run asks for.
+//! Intercepts `getenv`, to record the names of the environment variables that a run reads.
 //!
-//! Allocators call it while they start, when looking up the C library's function could allocate. So it is implemented here.
+//! Allocators call `getenv` during their start-up, when looking up the C library's version could allocate. So it is reimplemented here.
 
 use crate::base::bytes::c_string;
 use crate::os::usage;
@@ -12,7 +12,7 @@ unsafe extern "C" {
     static mut environ: *const *mut c_char;
 }
 
-/// As the C library's function of this name.
+/// Replaces the C library's `getenv`, and records the name of the variable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
     // SAFETY: the caller's string, and a list of C strings that is null or ends in a null pointer.
@@ -41,7 +41,7 @@ pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
     }
 }
 
-/// As the C library's function of this name.
+/// Replaces the C library's `secure_getenv`, and records the name of the variable like `getenv`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn secure_getenv(name: *const c_char) -> *mut c_char {
     // SAFETY: the caller's string.

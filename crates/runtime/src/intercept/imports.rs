@@ -11,13 +11,13 @@ use core::arch::global_asm;
 use core::ffi::{CStr, c_char, c_void};
 use core::sync::atomic::{AtomicPtr, AtomicU64, Ordering::Relaxed};
 
-/// The maximum number of functions.
+/// The maximum number of imported functions that can get a stub.
 const STUBS: usize = 512;
 const STUB_SIZE: u64 = 16;
-/// The files of the C library. Since glibc 2.34 the first has all functions.
+/// The file name prefixes of the C library's shared objects. Since glibc 2.34, `libc.so` has all functions.
 const LIBRARIES: [&[u8]; 5] = [b"libc.so", b"libpthread.so", b"libdl.so", b"librt.so", b"libutil.so"];
 
-/// The address and the name of each stub's function. Threads outside control read them too.
+/// The address and the name of each stub's function. Threads that the scheduler does not control read them too.
 static FUNCTIONS: [(AtomicU64, AtomicPtr<c_char>); STUBS] =
     [const { (AtomicU64::new(0), AtomicPtr::new(core::ptr::null_mut())) }; STUBS];
 
@@ -41,7 +41,7 @@ global_asm!(
     stubs = const STUBS, called = sym called,
 );
 
-/// A stub was called, and has this frame pointer. Returns its function.
+/// Reports a call through the stub with this index, whose frame pointer is `base`. Returns the address of the real function.
 extern "C" fn called(stub: usize, base: u64) -> u64 {
     let (address, name) = &FUNCTIONS[stub];
     if let Some(t) = me() {
@@ -56,7 +56,7 @@ extern "C" fn called(stub: usize, base: u64) -> u64 {
     address.load(Relaxed)
 }
 
-/// The stub of a function. All references get the same, so that pointers to the function stay equal.
+/// Finds or assigns the stub of a function. All references get the same stub, so that pointers to the function stay equal.
 fn stub_of(function: u64, name: &CStr) -> Option<u64> {
     let is_usable = |(address, _): &(AtomicU64, _)| [0, function].contains(&address.load(Relaxed));
     let number = FUNCTIONS.iter().position(is_usable)?;
@@ -89,7 +89,7 @@ fn is_library(file: &[u8]) -> bool {
     LIBRARIES.iter().any(|library| file.starts_with(library))
 }
 
-/// Binds the references that are not bound to a stub yet, if the plan makes calls scheduling points.
+/// Redirects the imports of library functions to stubs, where not done yet, if the plan makes library calls scheduling points.
 pub fn bind() {
     if !library_calls::is_on() {
         return;
@@ -129,7 +129,7 @@ pub fn bind() {
     }
 }
 
-/// The program asks `dlsym` for a function. If that is the C library's, its calls pass no stub.
+/// Handles a `dlsym` look-up by the program. Calls through the result bypass the stubs, so a C library function is noted as unobserved.
 pub fn note_look_up(handle: *mut c_void, name: &CStr) {
     let symbol = name.to_str().unwrap_or_default();
     if !library_calls::is_on() || me().is_none() || library_calls::effect(symbol) == Some(Effect::Independent) {

@@ -24,7 +24,7 @@ const COMPLETION_NANOSECONDS: u64 = 20_000_000;
 /// Each context with the number of its requests whose events are not delivered yet.
 static PENDING: Held<BTreeMap<usize, usize>> = Held::new(BTreeMap::new());
 
-/// Changes that number, and returns it.
+/// Adds `change` to the number of this context's requests whose events are not delivered yet, and returns the new number.
 fn pending(context: usize, change: isize) -> usize {
     let mut all = PENDING.borrow_mut();
     let count = all.entry(context).or_default();
@@ -36,7 +36,7 @@ fn key(context: usize) -> u64 {
     OTHERS | 3 << 57 | context as u64
 }
 
-/// `io_submit`.
+/// Implements `io_submit` for a scheduled thread, and wakes the threads that wait for events of the context.
 ///
 /// # Safety
 /// As that system call.

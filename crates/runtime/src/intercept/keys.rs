@@ -1,4 +1,4 @@
-//! The creation of keys for thread-specific data. The end of each thread looks at all keys that may exist, so it needs a bound.
+//! Intercepts the creation of keys for thread-specific data. Thread exit examines every key that may exist, so it needs an upper bound.
 
 use crate::base::real::real;
 use core::ffi::c_void;
@@ -9,14 +9,14 @@ type Destructor = Option<unsafe extern "C" fn(*mut c_void)>;
 
 static LIMIT: AtomicU32 = AtomicU32::new(0);
 
-/// All keys that were ever created are below this.
+/// An exclusive upper bound of all thread-specific data keys that were ever created.
 pub fn limit() -> pthread_key_t {
     LIMIT.load(Relaxed)
 }
 
 macro_rules! creations {
     ($($name:ident),*) => { $(
-        /// As the C library's function of this name.
+        /// Calls the C library's function of this name, and raises the upper bound of thread-specific data keys.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name(key: *mut pthread_key_t, destructor: Destructor) -> c_int {
             // SAFETY: the caller's arguments. Success is 0 for all of these functions.

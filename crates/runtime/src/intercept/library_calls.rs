@@ -1,7 +1,8 @@
-//! Makes calls of the C library events of the exhaustive search and of the search at calls, by the list in `library_calls.txt`.
+//! Turns C library calls into events for the exhaustive search and for the search at library calls. `library_calls.txt` lists their
+//! effects.
 //!
-//! The library's shared state counts as three variables. A call that reads or writes one of them is a scheduling point. A call that
-//! is on no list ends the enumeration. This happens only if the plan asks for it, and only while other threads exist.
+//! The library's shared state is modelled as three variables. A call that reads or writes one of them is a scheduling point. An unlisted
+//! call makes the exhaustive search give up. All this applies only if the plan asks for it, and only while other threads exist.
 
 use crate::base::held::Held;
 use crate::sched::token::point;
@@ -14,7 +15,7 @@ use deadheat_model::execution::{CallName, Obstacle};
 
 const LIST: &str = include_str!("library_calls.txt");
 
-/// The parts of the library's state.
+/// The parts of the C library's shared state. The searches treat each part as one variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Files, descriptors, streams and the working directory.
@@ -25,35 +26,35 @@ pub enum Part {
     Statics,
 }
 
-/// What a function means to other threads.
+/// How a call of a library function can interact with other threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Nothing that the runtime does not know anyway.
+    /// The function has no effect on other threads beyond what the runtime already observes.
     Independent,
-    /// It reads this part.
+    /// The function reads this part of the C library's shared state.
     Reads(Part),
-    /// It may change this part.
+    /// The function may change this part of the C library's shared state.
     Writes(Part),
-    /// It involves signals, other processes or the network.
+    /// The function involves signals, other processes or the network.
     External,
     /// The function binds a socket, makes it listen, or connects it.
     Addresses,
 }
 
-/// The list, ready for searching.
+/// The parsed contents of `library_calls.txt`: the effect of each listed library function.
 struct Effects {
-    /// Sorted.
+    /// The function names with their effects, sorted by name.
     names: Vec<(&'static str, Effect)>,
     prefixes: Vec<(&'static str, Effect)>,
-    /// Parts of the mangled names of the C++ library's functions that are checked, or that use nothing of the program's.
+    /// Substrings of the mangled names of C++ library functions whose accesses are checked, or that use none of the program's data.
     cxx: Vec<&'static str>,
-    /// A function whose calls are not seen.
+    /// A library function whose calls the runtime cannot observe, if there is one.
     missed: Option<CallName>,
 }
 
 static EFFECTS: Held<Option<Effects>> = Held::new(None);
 static IS_ON: AtomicBool = AtomicBool::new(false);
-/// The address of each part, as a location of the search.
+/// One dummy variable for each `Part` of the C library's state. Its address identifies that part in the searches.
 static PARTS: [u32; 3] = [0; 3];
 
 impl Effects {
@@ -110,13 +111,13 @@ impl Effects {
     }
 }
 
-/// The plan makes calls scheduling points.
+/// Makes library calls scheduling points. Called if the plan asks for that.
 pub fn start() {
     *EFFECTS.borrow_mut() = Some(Effects::parse());
     IS_ON.store(true, Relaxed);
 }
 
-/// Whether [`start`] was called.
+/// Whether library calls are scheduling points, that is, whether [`start`] was called.
 #[inline(always)]
 pub fn is_on() -> bool {
     IS_ON.load(Relaxed)
@@ -127,19 +128,19 @@ pub fn effect(symbol: &str) -> Option<Effect> {
     EFFECTS.borrow().as_ref()?.of(symbol)
 }
 
-/// Whether this is the symbol of a C++ function that no list has.
+/// Whether this is the symbol of a C++ function that `library_calls.txt` does not cover.
 pub fn is_unchecked_cxx(symbol: &str) -> bool {
     symbol.starts_with("_Z") && effect(symbol).is_none()
 }
 
-/// The calls of the function with this symbol cannot be seen.
+/// Notes that the runtime cannot observe calls of the function with this symbol.
 pub fn misses(symbol: &str) {
     if let Some(effects) = &mut *EFFECTS.borrow_mut() {
         effects.missed = Some(CallName::new(symbol));
     }
 }
 
-/// The running thread, whose frame is set, is about to call the function with this symbol.
+/// Called before the running thread calls this library function; may be a scheduling point. The thread's `frame` must be set.
 #[inline(always)]
 pub fn enter(t: &Thread, symbol: &str) {
     if is_on() {
@@ -180,7 +181,8 @@ fn schedule(t: &Thread, symbol: &str) {
     point(Operation::Continue);
 }
 
-/// The running thread is about to use a path. In the other searches, such calls have edges between them.
+/// A scheduling point before a call that uses a path. It serves the searches that do not schedule at all library calls, in which such calls
+/// have edges between them.
 pub fn before_path() {
     if !is_on() && crate::thread::table::live() > 1 {
         crate::sched::search::reaches_shared_state();
@@ -188,7 +190,7 @@ pub fn before_path() {
     }
 }
 
-/// The running thread is about to make a system call that no function of the runtime stands for.
+/// Called before a system call that the runtime has no interceptor for. Treats it like a library function with the same effect.
 pub fn enter_kernel(t: &Thread, number: i64) {
     use libc::*;
     let own = [

@@ -1,6 +1,6 @@
-//! The blocks that a [prebuilt] library frees or moves.
+//! Detects races on the heap blocks that a [prebuilt] library frees or reallocates.
 //!
-//! That is the only write of such a library that the runtime sees, and it can race with the program's own accesses to the block.
+//! Freeing is the only write of such a library that the runtime sees, and it can race with the program's own accesses to the block.
 
 use crate::base::frames::Frame;
 use crate::detect::check::{Use, purpose};
@@ -12,7 +12,7 @@ use crate::sched::token;
 use crate::site::{LIBRARY_FREE, LIBRARY_FREE_DESC, Site, registration};
 use crate::thread::{Thread, table};
 
-/// The thread is about to free a block. Its frame is that of the caller, which may be such a library.
+/// Called before the thread frees a block. If the caller, given by the thread's `frame`, is a prebuilt library, checks the free for races.
 #[inline]
 pub fn before(t: &Thread, block: u64) {
     if prebuilt::exist() && table::all().unjoined.get() > 0 {

@@ -1,8 +1,8 @@
-//! What happens at the hooks in [prebuilt] libraries.
+//! The handlers of the hooks that the runtime patches into [prebuilt] libraries.
 //!
-//! A call of the library is a scheduling point, and has edges to other threads' calls with the same first argument. A locked instruction is
-//! a sequentially consistent atomic operation that cannot race. A `syscall` instruction is a call of the function of that name, and
-//! `rdtsc` counts the virtual clock's nanoseconds.
+//! A call into the library is a scheduling point, and has edges to other threads' calls with the same first argument. A locked instruction
+//! is a sequentially consistent atomic operation that cannot race. A `syscall` instruction is handled like a call of the function
+//! `syscall`, and `rdtsc` returns the virtual clock's nanoseconds.
 
 use crate::base::frames::Frame;
 use crate::base::images::Image;
@@ -19,7 +19,7 @@ use core::arch::global_asm;
 use deadheat_detect::{AtomicEvent, AtomicKind};
 use deadheat_model::{MemoryOrder, ObjectKind, Operation, SiteKind};
 
-/// The numbers of registers.
+/// The x86-64 register numbers, which index the saved registers.
 const RAX: usize = 0;
 const RCX: usize = 1;
 const RDX: usize = 2;
@@ -28,14 +28,14 @@ const RBP: usize = 5;
 const RDI: usize = 7;
 const SYSTEM_CALL_ARGUMENTS: [usize; 6] = [RDI, 6, RDX, 10, 8, 9];
 const RED_ZONE: u64 = 128;
-/// The values that may be addresses.
+/// The range of argument values that may be pointers.
 const POINTERS: core::ops::Range<u64> = 1 << 16..1 << 47;
-/// A thread gives way after this many iterations of loops that may wait for another one.
+/// A thread yields after this many iterations of library loops that may be waiting for another thread.
 const POLLS: u32 = 1024;
-/// The iterations that a `pause` counts as. Loops that back off execute up to sixteen in a row.
+/// The number of polling iterations that one `pause` instruction counts as. Loops that back off execute up to sixteen in a row.
 const PAUSE: u32 = 32;
 
-/// The stack of `dh_library_entry`.
+/// The registers and return address that `dh_library_entry` saves, as they lie on its stack.
 #[repr(C)]
 struct Saved {
     pc: u64,
@@ -69,7 +69,7 @@ unsafe extern "C" {
     fn dh_library_entry();
 }
 
-/// Gives the prebuilt libraries among these files their hooks. See [`prebuilt::rewrite`] for `opened`.
+/// Patches hooks into the prebuilt libraries among these loaded files. See [`prebuilt::rewrite`] for `opened`.
 pub fn attach(images: &[Image], opened: Option<u64>) {
     if !python::is_on() && images.iter().any(prebuilt::is_due) {
         unseen::while_lifted(|| prebuilt::rewrite(images, opened, dh_library_entry as *const () as u64));
@@ -137,7 +137,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
     }
 }
 
-/// A function begins, with this first argument.
+/// Handles the entry of a prebuilt library's function, whose first argument is `argument`. A call from outside is a scheduling point.
 fn call(t: &Thread, callee: Frame, argument: u64) {
     // SAFETY: the return address of the call.
     let pc = unsafe { *(callee.stack as *const u64) };
@@ -164,7 +164,7 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
     library_order::passes(t.id, callee.pc);
 }
 
-/// A locked instruction follows. If it is a compare-exchange, it expects the low bytes of `expected`.
+/// Models the locked instruction that is about to execute. If it is a compare-exchange, it expects the low bytes of `expected`.
 fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
     let size = u64::from(hook.size);
     let usual = || Operation::Acquire(ObjectKind::Atomic, objects::object(address));
@@ -209,7 +209,7 @@ fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
     );
 }
 
-/// A plain store of 0 follows. It counts only if it releases a lock that the thread holds.
+/// Models a plain store of 0 that is about to execute. It counts as an atomic release only if it unlocks a lock that the thread holds.
 fn unlock(t: &Thread, address: u64, size: u8) {
     if thread_states::recent_atomics(t.id).1.contains(&address) {
         thread_states::state(t.id).spin.progress();

@@ -1,7 +1,7 @@
 //! `dlopen` on behalf of a shared library.
 //!
-//! The C library takes the search path and `$ORIGIN` from the file that calls it. Under control that is the executable,
-//! which holds the runtime, so the caller's own directories are searched here.
+//! The C library takes the search path and `$ORIGIN` from the file that calls `dlopen`. With interception, that file is the executable,
+//! which holds the runtime, so the real caller's directories are searched here.
 
 use crate::base::bytes::c_string;
 use crate::base::real::real;
@@ -15,7 +15,7 @@ const RTLD_DL_LINKMAP: c_int = 2;
 const RTLD_DI_SERINFO: c_int = 4;
 const RTLD_DI_SERINFOSIZE: c_int = 5;
 
-/// `Dl_serinfo`: size, count, then a name and flags for each directory.
+/// The layout of `Dl_serinfo` in words: a header with size and count, then a name and flags for each directory.
 const HEADER_WORDS: usize = 2;
 const ENTRY_WORDS: usize = 2;
 

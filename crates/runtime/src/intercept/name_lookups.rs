@@ -1,7 +1,7 @@
 //! `getaddrinfo_a`, which the C library serves with threads that are not scheduled.
 //!
-//! A lookup may finish before the call returns. So unless the program asks for a notification, the calling thread makes it at once, and
-//! the run repeats.
+//! A lookup is allowed to finish before the call returns. So unless the program asks for a notification, the calling thread does the lookup
+//! synchronously, which keeps the run reproducible.
 
 use crate::base::not_modelled::not_modelled;
 use crate::base::real::real;

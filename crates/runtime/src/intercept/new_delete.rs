@@ -8,12 +8,12 @@ use crate::base::loaded_file::LoadedFile;
 use crate::base::real;
 use alloc::vec::Vec;
 
-/// The mangled names of all forms of the operators begin with one of these.
+/// The prefixes of the mangled names of all forms of `operator new` and `operator delete`.
 const OPERATORS: [&[u8]; 4] = [b"_Znwm", b"_Znam", b"_ZdlPv", b"_ZdaPv"];
-/// The libraries with the default definitions.
+/// The C++ libraries that have the default definitions of `operator new` and `operator delete`.
 const CXX_LIBRARIES: [&[u8]; 2] = [b"libstdc++.so", b"libc++abi.so"];
 
-/// Binds the operators in all loaded files, if the library that provides `malloc` defines them.
+/// Binds `operator new` and `delete` in all loaded files to the C++ library's, if the library that provides `malloc` replaces them.
 pub fn rebind() {
     let files = LoadedFile::all();
     let malloc = real::find(c"malloc") as u64;

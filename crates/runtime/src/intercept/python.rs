@@ -1,8 +1,9 @@
-//! The calls of the launcher of Python programs, which knows the interpreter's version (`deadheat/python/hooks.h` describes them).
+//! The hooks called by the launcher of Python programs, which knows the interpreter's version. `deadheat/python/hooks.h` describes them.
 //!
-//! The interpreter is not instrumented, and its own calls are no scheduling points. These calls stand for what it does.
+//! The interpreter is not instrumented, and its own calls are no scheduling points. These hooks model what it does instead.
 
-/// `hook! { fn NAME(thread; arguments…) -> type { … } }`: nothing, or 0, in a thread that is not under control.
+/// Defines hooks for the Python launcher: `hook! { fn NAME(thread; arguments…) -> type { … } }`. In a thread that the scheduler does not
+/// control, a hook does nothing and returns the default value.
 macro_rules! hook {
     ($(fn $name:ident($t:ident; $($p:ident: $ty:ty),*) $(-> $r:ty)? $body:block)*) => { $(
         #[unsafe(no_mangle)]

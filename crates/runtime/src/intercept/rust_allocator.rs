@@ -1,4 +1,4 @@
-//! The blocks of a Rust `#[global_allocator]`. The pass adds these calls to its functions (`rust_allocator.cc`).
+//! Tracks the blocks of a Rust `#[global_allocator]`. The pass inserts these calls into the allocator's functions (`rust_allocator.cc`).
 //!
 //! Such blocks are not quarantined, since an allocator that counts its blocks would notice the delay.
 
@@ -7,7 +7,7 @@ use crate::detect::{clocks, observe};
 use crate::sched::running;
 use crate::thread::table;
 
-/// The allocator returns this block, or null.
+/// Called when a Rust global allocator returns a block. `block` is null if the allocation failed.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_block_allocated(block: u64, size: u64) {
     if let Some(t) = table::me_unsettled().filter(|_| block != 0) {
@@ -15,7 +15,7 @@ pub extern "C" fn dh_block_allocated(block: u64, size: u64) {
     }
 }
 
-/// The allocator is about to take this block back. The pass gives the call a site that frees the block.
+/// Called before a Rust global allocator frees a block. The pass gives this call a site, so that the free is checked as an access.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_block_freed(block: u64, size: u64) {
     if running::running() {

@@ -3,7 +3,8 @@
 use crate::detect::annotations;
 use crate::sched::running;
 
-/// The thread is about to take the table's lock. That lock is not watched, so the thread keeps the token and its accesses are ignored.
+/// Called before Rust's standard library locks its table of threads. That lock is not instrumented, so until the unlock the thread keeps
+/// the scheduler token and its accesses are ignored.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_hidden_begin() {
     if let Some(t) = running::me().filter(|t| !t.is_hidden.get()) {
@@ -12,7 +13,7 @@ pub extern "C" fn dh_hidden_begin() {
     }
 }
 
-/// The thread has released the lock.
+/// Called after Rust's standard library has unlocked its table of threads. Ends the section that `dh_hidden_begin` began.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_hidden_end() {
     if let Some(t) = running::me().filter(|t| t.is_hidden.take()) {

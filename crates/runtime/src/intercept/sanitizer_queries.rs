@@ -1,11 +1,11 @@
-//! The rest of ThreadSanitizer's interface, which programs call once its macros are defined.
+//! The query and reporting functions of ThreadSanitizer's interface, which programs call when the sanitizer's macros are defined.
 //!
 //! Findings are made outside the process, so a program never has a report to inspect or to redirect, and its hooks
 //! (`__tsan_on_report`, the death callback) are not called.
 
 use core::ffi::{c_int, c_void};
 
-/// `no_report! { NAME… }`: functions about reports. They return 0, which means that there is none.
+/// Defines stubs for ThreadSanitizer's report functions: `no_report! { NAME… }`. Each returns 0, which means that there is no report.
 macro_rules! no_report {
     ($($name:ident)*) => { $(
         #[unsafe(no_mangle)]

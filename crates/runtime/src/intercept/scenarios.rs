@@ -11,7 +11,7 @@ use core::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use deadheat_wire::record::Record;
 use deadheat_wire::scenario::{self, Message};
 
-/// The layout that `deadheat-api` and `deadheat_api.hpp` expect. Only append to it.
+/// The table of runtime functions for generated tests. `deadheat-api` and `deadheat_api.hpp` rely on its layout, so only append to it.
 #[repr(C)]
 pub struct Hooks {
     begin: unsafe extern "C" fn(*const u8, usize) -> *const c_char,
@@ -23,10 +23,10 @@ pub struct Hooks {
 #[allow(non_upper_case_globals)]
 static deadheat_scenario_hooks: Hooks = Hooks { begin, note, add };
 
-/// The generated tests that have begun.
+/// The number of generated tests that have begun.
 static TESTS: Shared<Cell<u32>> = Shared::cell(0);
 
-/// The thread of Rust's test harness was refused.
+/// Whether the creation of the Rust test harness's thread has already been made to fail.
 static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Whether this attempt to create a thread is to fail; see [`scenario::without_harness_thread`].
@@ -41,7 +41,7 @@ unsafe fn text(bytes: *const u8, len: usize) -> String {
     String::from_utf8_lossy(unsafe { core::slice::from_raw_parts(bytes, len) }).into_owned()
 }
 
-/// Returns the test's request: null in a native run, and empty if the plan has none for it.
+/// Begins a generated test, and returns the plan's request for it: null in a native run, and empty if the plan has none for this test.
 unsafe extern "C" fn begin(description: *const u8, len: usize) -> *const c_char {
     let Some(plan) = running::me()
         .map(crate::events::before_request)

@@ -1,4 +1,4 @@
-//! The `stat` family. Like the calls in [`super::kernel_state`], they may tell a thread what another one did.
+//! Intercepts the `stat` family. Like the calls in [`super::kernel_state`], these may reveal to a thread what another thread did.
 //!
 //! glibc exports these functions only since 2.33. With an older one they are system calls.
 
@@ -12,7 +12,8 @@ use core::ffi::c_void;
 use deadheat_wire::usage::FileUse;
 use libc::{AT_FDCWD, c_char, c_int};
 
-/// Asks for the version, since a failed look-up would leave a message for the program's `dlerror`.
+/// Whether glibc exports the `stat` functions. Checks the version, since a failed look-up would leave a message for the program's
+/// `dlerror`.
 fn is_exported() -> bool {
     // SAFETY: a static C string.
     let version = unsafe { c_string(libc::gnu_get_libc_version()) };
@@ -25,7 +26,7 @@ macro_rules! system_calls {
         system_calls!(@one $number $second $parameters $file $($fd)?);
     )* };
     (@one $number:ident $name:ident ($($p:ident: $ty:ty),*) [$($at:expr, $path:expr)?] $($fd:ident)?) => {
-        /// As the C library's function of this name.
+        /// Replaces the C library's `stat` function of this name, and records which file it inspects.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
             if let Some(t) = running::me() {

@@ -1,4 +1,4 @@
-//! The freedom that condition variables and futexes have: a wait may return spuriously, and a signal may wake any waiter.
+//! Models the nondeterminism of condition variables and futexes: a wait may return spuriously, and a signal may wake any waiter.
 
 use crate::detect::weak;
 use crate::sched::{long_timeouts, token};
@@ -20,7 +20,7 @@ pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Option<Ou
     outcome
 }
 
-/// The waiters that a thread wakes at this address, at most `count` of those for which `waits` holds.
+/// Chooses the threads that a wake-up at this address wakes: at most `count` of those for which `waits` holds.
 pub fn woken(t: &Thread, address: u64, count: usize, waits: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
     let waiters = || {
         table::threads()

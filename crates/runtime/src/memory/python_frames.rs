@@ -1,4 +1,4 @@
-//! Stacks of Python programs. Labels of Python frames take the place of the interpreter's own frames.
+//! Stack walks of Python programs. The interpreter's C frames are replaced by labels, pseudo-addresses that stand for Python frames.
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
@@ -13,29 +13,30 @@ use deadheat_wire::python::{LABEL, Label};
 use deadheat_wire::record::Record;
 use hashbrown::{HashMap, HashSet};
 
-/// The most Python frames of a stack, and the most C frames that are followed.
+/// The maximum number of Python frames in a stack, and the maximum number of C frames that a walk follows.
 const PYTHON_FRAMES: usize = 16;
 const C_FRAMES: usize = 128;
 
 static RECORDED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
-/// The labels by a digest of their parts, which is much faster to compute.
+/// A cache of labels, keyed by a digest of their parts, which is much faster to compute than the label.
 static KNOWN: Held<HashMap<u64, u64, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
-/// See [`Label::Layout`].
+/// A hash of the addresses of Python objects, which shows whether they moved between runs. It is recorded as [`Label::Layout`].
 static LAYOUT: Shared<Cell<u64>> = Shared::cell(0);
 
-/// An object lies at this address.
+/// Mixes the address of a Python object into the hash that shows whether objects moved between runs.
 pub fn note_address(object: u64) {
     LAYOUT.update(|hash| (hash ^ object).wrapping_mul(0x0100_0000_01b3));
 }
 
-/// The first thread is about to be created.
+/// Records the hash of the Python objects' addresses so far. Called just before the first thread is created.
 pub fn record_layout() {
     report::write(&Record::Label(LAYOUT.get() | LABEL, Label::Layout));
 }
 
-/// The label for these parts. It is the same in every run, and its meaning is recorded once.
+/// The label (a pseudo-address for use in stacks) for these strings and this number. It is the same in every run, and its meaning is
+/// recorded once.
 pub fn label(parts: [&[u8]; 2], number: u64, meaning: impl FnOnce() -> Label) -> u64 {
     let digest = parts.iter().fold(number, |hash, part| digest(hash, part));
     if let Some(known) = KNOWN.borrow().get(&digest) {
@@ -87,7 +88,8 @@ fn label_of(frame: &PythonFrame) -> u64 {
     })
 }
 
-/// The extension's call that has led to this frame of the launcher, or else that frame. Lock cycles and edges are known by their calls.
+/// The frame of the extension's call that led to the launcher's frame `own`, or else `own`. Lock cycles and edges are identified by such
+/// calls.
 pub fn caller(own: Frame) -> Frame {
     let bounds = crate::memory::stack::bounds(own.stack);
     let mut frames = core::iter::successors(Some(own), |at| unwind::up(*at, false, bounds));
@@ -95,7 +97,8 @@ pub fn caller(own: Frame) -> Frame {
     outside.filter(|at| !python::is_interpreter(at.pc)).unwrap_or(own)
 }
 
-/// See [`crate::memory::stack::frames`]. Of the interpreter's frames only the first is kept, and the function that an extension has called.
+/// Walks a Python program's stack for [`crate::memory::stack::frames`]. Of the interpreter's C frames, only the first is kept, and any
+/// function that an extension has called.
 #[inline(never)]
 pub fn walk(mut at: Frame, mut exact: bool, bounds: (u64, u64), most: usize, visit: &mut dyn FnMut(Frame)) {
     visit(at);

@@ -1,4 +1,4 @@
-//! The starts of free blocks: a bit for each 16 bytes, in leaves of 64 MiB of addresses.
+//! A two-level bitmap of the start addresses of freed heap blocks. It has one bit for each 16 bytes, and each leaf covers 64 MiB.
 
 use crate::base::fixed_addresses::RANGES;
 use crate::base::sys::sys;
@@ -10,10 +10,10 @@ const LEAVES: usize = ((RANGES[0].end - RANGES[0].start + RANGES[1].end - RANGES
 const LEAF_BYTES: usize = (LEAF / 16 / 8) as usize;
 const TABLE_BYTES: usize = LEAVES * size_of::<AtomicPtr<AtomicU8>>();
 
-/// The leaves' table, mapped with the first free.
+/// The table of pointers to the bitmap's leaves. It is mapped when the first block is freed.
 static TABLE: AtomicPtr<AtomicPtr<AtomicU8>> = AtomicPtr::new(core::ptr::null_mut());
 
-/// Maps the table, which is part 0, or a leaf. Each has a place of its own, since the kernel would put it among the program's mappings.
+/// Maps the table (part 0) or a leaf of the bitmap. Each has its own address, or the kernel would put it among the program's mappings.
 fn map(part: usize, bytes: usize) -> *mut u8 {
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
     // Near the runtime's other memory, far from the program's.
@@ -40,7 +40,7 @@ fn place(start: u64) -> Option<(usize, usize, u8)> {
     Some((leaf, (within / 8) as usize, 1 << (within % 8)))
 }
 
-/// The byte with a start's bit, if there ever was a free block near it.
+/// The bitmap byte and the bit mask for this address. `None` if no block in the range of its leaf was ever freed.
 fn byte(start: u64) -> Option<(&'static AtomicU8, u8)> {
     let table = TABLE.load(Acquire);
     if table.is_null() {
@@ -58,7 +58,7 @@ pub fn is_free(start: u64) -> bool {
     byte(start).is_some_and(|(byte, bit)| byte.load(Relaxed) & bit != 0)
 }
 
-/// The address is another block's.
+/// Unmarks this address as the start of a freed block, because it now belongs to another block.
 pub fn clear(start: u64) {
     if let Some((byte, bit)) = byte(start)
         && byte.load(Relaxed) & bit != 0
@@ -67,7 +67,7 @@ pub fn clear(start: u64) {
     }
 }
 
-/// Only the holder of the turn frees here.
+/// Marks this address as the start of a freed block. Only the thread that holds the scheduler token calls this.
 pub fn set(start: u64) {
     let Some((leaf, at, bit)) = place(start) else { return };
     if TABLE.load(Relaxed).is_null() {

@@ -23,22 +23,22 @@ pub type TaskMemory = unsafe extern "C" fn(*mut u64, *mut u64, c_int) -> c_int;
 
 const BEGIN: c_int = 1;
 const END: c_int = 2;
-/// Of `ompt_sync_region_t`. The others are barriers.
+/// Values of `ompt_sync_region_t`. All its other values are barriers.
 const TASKWAIT: c_int = 5;
 const TASKGROUP: c_int = 6;
-/// Of `ompt_task_status_t`.
+/// Values of `ompt_task_status_t`.
 const COMPLETE: c_int = 1;
 const YIELD: c_int = 2;
 const SWITCH: c_int = 7;
 const TASKWAIT_COMPLETE: c_int = 8;
-/// Of `ompt_dependence_type_t`.
+/// Values of `ompt_dependence_type_t`.
 const IN: c_int = 1;
 const SOURCE: c_int = 5;
 const SINK: c_int = 6;
 const INOUTSET: c_int = 7;
-/// Bytes of a task's header, which lies before its private variables.
+/// The size in bytes of a task's header, which lies before its private variables.
 const TASK_HEADER: u64 = 64;
-/// The kind of all edges and locks here. Nothing reads the memory of such an object.
+/// The object kind used for OpenMP's edges and locks, because the runtime never reads the memory of an object of this kind.
 const KIND: ObjectKind = ObjectKind::Atomic;
 
 /// `ompt_dependence_t`.
@@ -48,12 +48,12 @@ pub struct Dependence {
     kind: c_int,
 }
 
-/// What releases and acquires meet at.
+/// An abstract synchronisation object of OpenMP. Releasing it happens before every later acquisition of it.
 #[derive(Clone, Copy, Hash)]
 enum Edge {
     /// The start of a region, or the start or resumption of a task.
     Start(u64),
-    /// A region's barrier with this number.
+    /// A barrier, identified by its region and by the number of barriers before it in that region.
     Barrier(u64, u64),
     /// The ends of a task's children.
     Children(u64),
@@ -66,7 +66,7 @@ enum Edge {
 }
 
 impl Edge {
-    /// A number that is no address.
+    /// The key of this object for the detector: a hash that cannot collide with a real address.
     fn key(self) -> u64 {
         FixedState.hash_one(self) >> 9 | 1 << 55
     }
@@ -84,13 +84,13 @@ impl Edge {
 struct Task {
     parent: u64,
     region: u64,
-    /// The implicit task of the thread that runs it.
+    /// The number of the implicit task of the thread that runs this task.
     implicit: u64,
-    /// The barriers that an implicit task has passed.
+    /// The number of barriers that this task has passed, if it is an implicit task.
     barriers: u64,
-    /// The task groups that it is in, the innermost last.
+    /// The task groups that this task is in, the innermost last.
     groups: Vec<u64>,
-    /// Each variable, and whether the task writes it.
+    /// The address of each variable in the task's dependences, and whether the task writes it.
     dependences: Vec<(u64, bool)>,
 }
 
@@ -98,7 +98,8 @@ struct State {
     numbers: u64,
     tasks: HashMap<u64, Task, FixedState>,
     holders: HashMap<u64, ThreadId, FixedState>,
-    /// Releases that another thread's acquisition has overtaken: the library reports them after the fact.
+    /// Unlocks (thread and lock) that were already modelled because another thread's acquisition was reported first. The library reports an
+    /// unlock only after the fact.
     overtaken: Vec<(ThreadId, u64)>,
     task_memory: Option<TaskMemory>,
 }
@@ -111,7 +112,7 @@ static STATE: Held<State> = Held::new(State {
     task_memory: None,
 });
 
-/// Each callback, by its number in `ompt_callbacks_t`.
+/// The OMPT callbacks that create happens-before edges, each with its number in `ompt_callbacks_t`.
 pub fn callbacks(task_memory: TaskMemory) -> [(c_int, *const c_void); 12] {
     STATE.borrow_mut().task_memory = Some(task_memory);
     [
@@ -201,7 +202,7 @@ extern "C" fn sync_region(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'
     }
 }
 
-/// A task group combines its reductions between the end of its wait and its own end.
+/// Acquires a task group's edge as soon as its wait ends, because the group combines its reductions before its own end is reported.
 extern "C" fn sync_region_wait(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
     if let (Some(t), TASKGROUP, END) = (running::me(), kind, endpoint)
         && let Some(group) = task(number(own)).groups.last()
@@ -210,7 +211,7 @@ extern "C" fn sync_region_wait(kind: c_int, endpoint: c_int, _: Data<'_>, own: D
     }
 }
 
-/// The library combines partial results, under a lock of its own or inside a barrier.
+/// Orders a reduction, in which the OpenMP library combines partial results under a lock of its own or inside a barrier.
 extern "C" fn reduction(_: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
     match (running::me(), endpoint) {
         (Some(t), BEGIN) => observe::acquire_all(t.id),

@@ -9,12 +9,12 @@ use alloc::vec::Vec;
 use core::ffi::{c_int, c_void};
 
 const BEGIN: c_int = 1;
-/// Of `ompt_work_t`.
+/// Values of `ompt_work_t`.
 const SINGLE_EXECUTOR: c_int = 3;
 const STATIC_LOOP: c_int = 10;
-/// Of `ompt_dispatch_t`.
+/// A value of `ompt_dispatch_t`.
 const LOOP_CHUNK: c_int = 3;
-/// A thread passes its turn at this many chunks of a run. After that, only at chunks 1, 2, 4, 8 and so on of each loop.
+/// A thread yields after each of its first this many loop chunks in a run. After that, only at chunks 1, 2, 4, 8 and so on of each loop.
 const EVERY_CHUNK: u64 = 1024;
 
 #[derive(Clone, Copy, Default)]
@@ -24,10 +24,10 @@ struct Taken {
     in_run: u64,
 }
 
-/// The chunks of each thread, by its number.
+/// The counts of loop chunks that each thread has taken, indexed by thread number.
 static TAKEN: Held<Vec<Taken>> = Held::new(Vec::new());
 
-/// Each callback, by its number in `ompt_callbacks_t`.
+/// The OMPT callbacks that spread work among threads, each with its number in `ompt_callbacks_t`.
 pub fn callbacks() -> [(c_int, *const c_void); 2] {
     [(20, work as _), (32, dispatch as _)]
 }

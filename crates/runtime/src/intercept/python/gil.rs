@@ -1,4 +1,4 @@
-//! The GIL as a lock. The interpreter changes its flag under a mutex, and waits for it on a condition variable.
+//! Models Python's GIL as a lock. The interpreter changes the GIL's flag under a mutex, and waits for it on a condition variable.
 //!
 //! A wait has no timeout here, so the holder is never asked to release the GIL. The launcher releases it in long loops instead.
 
@@ -11,7 +11,7 @@ use deadheat_model::{LockMode, ObjectKind, Operation};
 
 const KIND: ObjectKind = ObjectKind::PythonLock;
 
-/// The thread is about to unlock this mutex. If that is the GIL's, it may have taken or released the GIL.
+/// Called before the thread unlocks a mutex. If that mutex guards the GIL's flag, reports whether the thread took or released the GIL.
 #[inline]
 pub fn before_unlock(t: &Thread, mutex: u64) {
     let interpreter = INTERPRETER.get();
@@ -31,7 +31,7 @@ pub fn before_unlock(t: &Thread, mutex: u64) {
     }
 }
 
-/// Takes the place of a wait on the GIL's condition variable.
+/// Waits until the GIL is free. Replaces the interpreter's wait on the GIL's condition variable.
 pub fn wait_until_free(t: &Thread) {
     let gil = INTERPRETER.get().gil;
     wait(

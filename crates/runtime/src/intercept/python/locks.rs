@@ -1,4 +1,4 @@
-//! `PyMutex`, critical sections, and the locks and queues of Python code. The launcher also makes the real operations.
+//! Models `PyMutex`, critical sections, and the locks and queues of Python code. The launcher still performs the real operations.
 
 use crate::base::held::Held;
 use crate::base::objects;
@@ -24,7 +24,7 @@ fn coming(t: &Thread, lock: u64) -> Operation {
     )
 }
 
-/// Makes every thread but `own` forget that it holds the lock. Returns whether one did.
+/// Removes the lock from the held locks of every thread except `own`. Returns whether one of them held it.
 fn take_from_others(own: &Thread, lock: u64) -> bool {
     let others = table::threads().filter(|t| t.id != own.id);
     others.filter(|t| t.release(KIND, lock).is_some()).count() > 0

@@ -1,4 +1,4 @@
-//! The lives of Python objects, and the edges between borrowed references and the changes that end them.
+//! Tracks the lifetimes of Python objects, and the edges between borrowed references and the changes that invalidate them.
 //!
 //! Only an object that an extension has used by a borrowing function has scheduling points, so Python code by itself has none.
 
@@ -20,7 +20,7 @@ use hashbrown::HashSet;
 
 const KIND: ObjectKind = ObjectKind::PythonObject;
 
-/// The objects that extensions have used.
+/// The addresses of the Python objects that extensions have used through a function that borrows a reference.
 static USED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
 hook! {
