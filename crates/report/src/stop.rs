@@ -1,4 +1,4 @@
-//! Why work ended early, and what kept it from doing its job.
+//! The reasons why a command ended early or could not do its job.
 //!
 //! The texts are the values of `stats.stopped` in JSON. Scripts compare them, so they must not change.
 
@@ -12,21 +12,21 @@ use std::time::Duration;
 pub enum Trouble {
     /// An error of a run or of the store, with its message.
     Error(String),
-    /// The budget ended before the first run with detection.
+    /// The time budget ended before the first run with race detection.
     BudgetBeforeDetection,
     /// The program exits by a raw system call, so the runtime cannot write its records.
     RawExit,
-    /// Every run with detection was stopped by a limit.
+    /// Every run with race detection was stopped by a limit before it ended.
     NoDetectionRunEnded {
-        /// Duration of the longest one.
+        /// The duration of the longest of the stopped runs.
         longest: Duration,
     },
-    /// The baseline runs fail, and the budget ended before that was examined.
+    /// The runs under the default schedule fail, and the budget ended before that failure was examined.
     BaselineFailureNotExamined {
-        /// How they fail.
+        /// A description of the failure.
         detail: String,
     },
-    /// The hunt failed to start for every input.
+    /// The search for bugs failed to start for every input.
     NoInputHunted,
     /// A suite has no tests.
     EmptySuite,
@@ -40,9 +40,9 @@ pub enum Trouble {
     TestsNotExamined(usize),
     /// Some tests have not passed under deadheat's control.
     TestsNotPassed {
-        /// The tests that fail without a change to their schedule.
+        /// The number of tests that fail under the default schedule.
         failed: usize,
-        /// The other tests that have had no passing run.
+        /// The number of other tests that have had no passing run.
         unchecked: usize,
     },
     /// No command of the suite has run a test case.
@@ -54,18 +54,18 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    /// The trouble that an error causes.
+    /// Wraps the message of an error in `Trouble::Error`.
     pub fn of(error: impl fmt::Display) -> Trouble {
         Trouble::Error(error.to_string())
     }
 
-    /// Whether it concerns only some tests or shards. Findings in the others then still decide the exit status.
+    /// Whether the trouble concerns only some tests or shards. Findings in the others then still decide the exit status.
     pub fn is_partial(&self) -> bool {
         use Trouble::{CommandFailed, ShardsWithoutResult, TestsNotExamined};
         self.is_result() || matches!(self, TestsNotExamined(_) | ShardsWithoutResult(_) | CommandFailed(_))
     }
 
-    /// Whether it only sums up the results of tests. The work has then not ended early.
+    /// Whether the trouble only summarises the results of tests, and so does not mean that the command ended early.
     pub fn is_result(&self) -> bool {
         matches!(self, Trouble::TestsNotPassed { .. })
     }
@@ -127,29 +127,29 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// Why work ended early.
+/// Why a command ended early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The user interrupted it.
+    /// The user interrupted the command.
     Interrupted,
-    /// It could not go on.
+    /// A problem kept the command from continuing.
     Trouble(Trouble),
-    /// `--fail-fast` ended it at the first finding.
+    /// `--fail-fast` ended the command at the first finding.
     FailFast,
-    /// The tries of `--runs` are used up.
+    /// The runs that `--runs` allows are used up.
     Tries,
-    /// The budget is used up.
+    /// The time budget is used up.
     Budget,
-    /// The budget ended before all inputs of a list were hunted.
+    /// The budget ended before all inputs of a list were tested.
     InputsLeftOut {
-        /// Inputs that were not hunted.
+        /// The number of inputs that were not tested.
         left: u32,
-        /// Inputs that were to be hunted.
+        /// The total number of inputs to test.
         all: u32,
     },
-    /// An exploration ended before all inputs with new candidates were hunted.
+    /// Input exploration ended before all inputs with new bug candidates were tested.
     ExploredInputsLeftOut {
-        /// Inputs that were not hunted.
+        /// The number of inputs that were not tested.
         left: u32,
         /// Whether the cause was an interrupt rather than the budget.
         interrupted: bool,
@@ -178,7 +178,7 @@ impl fmt::Display for Stop {
 }
 
 impl Stop {
-    /// The reason in plain words, which unlike its value in JSON may change.
+    /// The reason as the terminal shows it. Unlike the text in JSON, this wording may change.
     pub(crate) fn for_terminal(&self) -> String {
         match self {
             Stop::Tries => "the runs that --runs allows are used up".into(),

@@ -1,9 +1,9 @@
 //! Small pieces of text that depend on no type of the report.
 
-/// Places that one sentence names.
+/// The maximum number of places that one sentence lists.
 const MAX_PLACES: usize = 3;
 
-/// `1 run`, `2 runs`.
+/// Formats a number with a singular or plural noun: `1 run`, `2 runs`.
 pub fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
@@ -19,7 +19,7 @@ pub fn hash(parts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     format!("{hash:016x}")
 }
 
-/// A thread in its lane.
+/// The short label of a thread in a trace: `main`, `T1`, `T2`.
 pub fn who(thread: u32) -> String {
     match thread {
         0 => "main".into(),
@@ -27,8 +27,8 @@ pub fn who(thread: u32) -> String {
     }
 }
 
-/// The text with each control character but the tab written as an escape, so that a terminal cannot act on it.
-/// That includes the controls that reverse the direction of text.
+/// Escapes every control character except the tab, so that a terminal cannot act on the text. The Unicode controls that reverse the
+/// direction of text are escaped too.
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -40,12 +40,12 @@ pub fn printable(text: &str) -> String {
     out
 }
 
-/// The text with its lines printable.
+/// Escapes control characters as `printable` does, but keeps the line breaks.
 pub fn printable_lines(text: &str) -> String {
     text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
 }
 
-/// The first few places, and how many more there are.
+/// Joins the first few places with commas, and says how many more there are.
 pub(crate) fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
     let places: Vec<&str> = places.into_iter().map(String::as_str).collect();
     match places.split_at_checked(MAX_PLACES) {
@@ -54,7 +54,7 @@ pub(crate) fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String
     }
 }
 
-/// Bytes as a person reads them: little-endian numbers, small ones in decimal.
+/// Formats a value for people: 1, 2, 4 or 8 bytes as a little-endian number (decimal if small), other sizes as hexadecimal bytes.
 pub fn value(bytes: &[u8], size: u64) -> Option<String> {
     let bytes = bytes
         .get(..(size as usize).min(bytes.len()))

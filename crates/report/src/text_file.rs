@@ -25,32 +25,32 @@ const DOS_END_OF_FILE: char = '\u{1a}';
 pub struct TextFileError {
     /// The file, as the user named it.
     pub path: PathBuf,
-    /// What is wrong with it.
+    /// What is wrong with the file.
     pub problem: Problem,
 }
 
 /// What is wrong with a text file.
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
-    /// It cannot be opened or read.
+    /// The file cannot be opened or read.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It is larger than the limit.
+    /// The file is larger than the size limit.
     #[error("the file is larger than the limit of {} MiB. Check that it is the right file, or split it", limit / MIB)]
     TooLarge {
         /// The limit in bytes.
         limit: u64,
     },
-    /// It contains NUL characters.
+    /// The file contains NUL characters.
     #[error("this is not a text file (line {line} contains a NUL byte). Check the path, or save it as plain text")]
     Binary {
-        /// The first line with one, from 1.
+        /// The number of the first line with a NUL character, counted from 1.
         line: usize,
     },
-    /// It is not valid in its encoding.
+    /// The file is not valid in its encoding.
     #[error("line {line} is not valid {encoding}. Save the file as UTF-8")]
     Encoding {
-        /// The first invalid line, from 1.
+        /// The number of the first invalid line, counted from 1.
         line: usize,
         /// The encoding that the file was read in.
         encoding: &'static str,

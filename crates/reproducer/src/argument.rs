@@ -4,7 +4,7 @@ use crate::error::Error;
 use quote::ToTokens;
 use syn::{Expr, Item, Pat, Type};
 
-/// Aliases are followed to this depth, which ends a cycle.
+/// The maximum depth to which type aliases are followed, so that a cycle of aliases ends.
 const MAX_DEPTH: usize = 16;
 
 /// The annotated type of an operation's argument.
@@ -19,12 +19,12 @@ pub(crate) fn type_of(code: &Expr) -> Option<&Type> {
 pub(crate) struct Arguments<'a> {
     /// The items in scope, for their type aliases.
     pub items: &'a [&'a Item],
-    /// The variable that counts live payloads, if they are counted.
+    /// The name of the generated variable that counts live `Payload` values, if the test checks for leaks.
     pub counter: Option<String>,
 }
 
 impl Arguments<'_> {
-    /// The expression for the argument of `code`. It takes a number for each of its values.
+    /// Writes the expression for the argument of the closure `code`. Each scalar in the argument takes one of `numbers`.
     pub fn write(&self, code: &Expr, numbers: &mut dyn Iterator<Item = u8>) -> Result<String, Error> {
         let reason = "the argument has no written type. Use a closure such as `|queue, item: u8| ..`";
         self.value(

@@ -1,4 +1,5 @@
-//! Writes the statements of one round. Handles are made, cloned, moved and dropped as in `deadheat-api`'s `execution.rs`.
+//! Writes the statements of one round, which is one execution of the scenario. Handles are created, cloned, moved and dropped as in
+//! `deadheat-api`'s `execution.rs`.
 //!
 //! Which thread has which handle is known from the scenario alone, so each becomes a plain variable.
 
@@ -18,7 +19,7 @@ use syn::Expr;
 /// The macro that stands for a comment until the code is formatted, because the formatter drops comments.
 pub(crate) const COMMENT: &str = "reproducer_comment!";
 
-/// The statements of a round, and what they need.
+/// The generated statements of one round (one execution of the scenario), and the support code that they need.
 #[derive(Default)]
 pub(crate) struct Body<'a> {
     pub code: String,
@@ -26,30 +27,30 @@ pub(crate) struct Body<'a> {
     pub comments: Vec<String>,
     /// The user's closures that were inlined.
     pub inlined: Vec<&'a Expr>,
-    /// The variable that holds the harness's `Round`.
+    /// The name of the generated variable that holds the harness's `Round`.
     pub round: String,
     pub keeps: bool,
     pub has_futures: bool,
     pub awaits_guards: bool,
 }
 
-/// The variable of each kind of handle that a thread has.
+/// For each kind of handle, the name of the variable in which a thread holds one, if it does.
 type Handles = Vec<Option<String>>;
 
 struct Writer<'a> {
     chain: &'a Chain<'a>,
     arguments: Arguments<'a>,
     taken: Names,
-    /// The variable that refers to the shared object.
+    /// The name of the generated variable that refers to the shared object.
     shared: String,
-    /// The call that is started afresh, and the variable that holds a spare handle for it.
+    /// The index of the blocked call that is retried to show a missed wakeup, and the variable that holds a spare handle for the retry.
     restarted: Option<(usize, String)>,
-    /// The statement that starts it afresh, once that call is written.
+    /// The statement that retries the blocked call. It is empty until that call has been written.
     restart: String,
     body: Body<'a>,
 }
 
-/// Writes a round. Its variables avoid the names in `taken`.
+/// Writes the statements that execute the scenario once. New variables avoid the names in `taken`.
 pub(crate) fn write<'a>(
     chain: &'a Chain<'a>,
     scope: &'a Scope<'a>,
@@ -165,7 +166,7 @@ impl<'a> Writer<'a> {
         Ok(main)
     }
 
-    /// The expression that makes a handle of this kind from those that a thread has, if it has the parent.
+    /// The expression that creates a handle of this kind from a thread's `handles`. `None` if there is none to clone or derive it from.
     fn make(&mut self, kind: usize, handles: &Handles) -> Result<Option<String>, Error> {
         Ok(match self.chain.kinds[kind].origin {
             Origin::Cloneable => handles[kind].as_ref().map(|original| format!("{original}.clone()")),
@@ -200,7 +201,8 @@ impl<'a> Writer<'a> {
         self.calls(part, main)
     }
 
-    /// The last thread that uses a kind gets the main thread's handle, so that no hidden one keeps a channel open.
+    /// Gives each thread the handles that it needs. The last user of a kind gets the main thread's handle, so that no unused handle keeps a
+    /// channel open.
     fn distribute(&mut self, threads: &[Vec<Step>], main: &mut Handles) -> Result<Vec<Handles>, Error> {
         let mut given = vec![vec![None; main.len()]; threads.len()];
         given.iter_mut().for_each(|handles| handles[0] = main[0].clone());
@@ -216,7 +218,7 @@ impl<'a> Writer<'a> {
         Ok(given)
     }
 
-    /// Writes the threads, and returns the handles that each gives back.
+    /// Writes the code that spawns and joins the threads, and returns the handles that each thread still has at its end.
     fn threads(&mut self, threads: &[Vec<Step<'a>>], main: &mut Handles) -> Result<Vec<Handles>, Error> {
         let mut given = self.distribute(threads, main)?;
         let (round, scope) = (self.body.round.clone(), self.fresh("scope"));
@@ -255,7 +257,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// A tuple of the elements, or the only one.
+/// Formats the elements as a tuple, or returns the element itself if there is only one.
 fn tuple(elements: &[String]) -> String {
     match elements {
         [only] => only.clone(),

@@ -1,10 +1,10 @@
-//! Reads a builder chain into kinds and operations, numbered and named as `deadheat-api` does it.
+//! Parses a test's builder chain into operations and the kinds of objects they act on, numbered and named as in `deadheat-api`.
 
 use crate::error::Error;
 use crate::location::{Location, unchain};
 use syn::{Expr, ExprMethodCall, Lit, Pat};
 
-/// What operations are called on.
+/// A kind of object that operations are called on: the shared object, a handle, a guard or a future.
 pub(crate) struct Kind<'a> {
     pub name: String,
     pub origin: Origin<'a>,
@@ -16,9 +16,9 @@ pub(crate) enum Origin<'a> {
     Shared,
     Unique,
     Cloneable,
-    /// The closure makes it from the object of that kind.
+    /// The closure creates the object from an object of the kind with this index.
     Derived(usize, &'a Expr),
-    /// A call returns it. It is a guard or a future.
+    /// The object is a guard or a future, which a call returns.
     Held,
 }
 
@@ -29,17 +29,17 @@ pub(crate) enum Action {
     Guard,
     TryGuard,
     Start,
-    /// It starts a future that may give a guard.
+    /// The operation starts a future that may resolve to a guard.
     StartGuard,
     Poll,
     Await,
     Drop,
-    /// It replaces a handle by a new one or a clone.
+    /// The operation replaces a handle by a new one or a clone.
     Replace,
 }
 
 impl Action {
-    /// Whether it makes a future.
+    /// Whether the action creates a future.
     pub fn starts(self) -> bool {
         matches!(self, Action::Start | Action::StartGuard)
     }
@@ -56,10 +56,10 @@ pub(crate) struct Operation<'a> {
     pub has_argument: bool,
 }
 
-/// A generated test.
+/// The parsed builder chain of a generated test: its constructors, kinds of objects, operations and invariants.
 pub(crate) struct Chain<'a> {
     pub is_pair: bool,
-    /// The first has the empty name.
+    /// The constructors with their names. The first one has an empty name.
     pub constructors: Vec<(String, &'a Expr)>,
     pub kinds: Vec<Kind<'a>>,
     pub operations: Vec<Operation<'a>>,
@@ -181,7 +181,7 @@ impl<'a> Chain<'a> {
         Ok(())
     }
 
-    /// Reads a closure such as `|tx| tx.op(..).op(..)`, and adds the kind's `drop`.
+    /// Parses a closure that lists the operations of a kind, such as `|tx| tx.op(..).op(..)`, and adds the kind's `drop` operation.
     fn list(&mut self, list: &'a Expr, kind: usize, prefix: &str) -> Result<(), Error> {
         let methods = listed_methods(list).ok_or_else(|| {
             let reason = "a function, a macro or several statements list these operations. \

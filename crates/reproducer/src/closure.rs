@@ -7,12 +7,12 @@ use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::{Expr, Pat, ReturnType, Type};
 
-/// The code of one call.
+/// The source code of one call, with the user's closure inlined.
 pub(crate) struct Inlined {
     /// Statements and a final expression.
     statements: String,
     is_expression: bool,
-    /// The closure's `-> T`, or nothing.
+    /// The closure's return type annotation `-> T`, or an empty string.
     output: String,
     /// The code has `return` or `?`, which must not leave the surrounding function.
     may_return: bool,
@@ -40,7 +40,7 @@ impl Inlined {
     }
 }
 
-/// Applies a closure or a function to these expressions.
+/// Generates the code that applies a closure or a function to the argument expressions in `values`.
 pub(crate) fn inline(code: &Expr, values: &[String]) -> Result<Inlined, Error> {
     let closure = match code {
         Expr::Closure(closure) if closure.inputs.len() == values.len() && closure.asyncness.is_none() => closure,
@@ -98,7 +98,7 @@ pub(crate) fn receiver(code: &Expr) -> Option<&Ident> {
     }
 }
 
-/// Removes the first parameter, and calls its methods on the variable `place`, so that each borrows no more than it needs.
+/// Removes a closure's first parameter and calls its methods on the variable `place` instead, so that each borrows only what it needs.
 ///
 /// None if the closure uses the parameter in another way, or could move or hide the variable.
 pub(crate) fn on_place(code: &Expr, place: &str) -> Option<Expr> {

@@ -1,9 +1,9 @@
-//! Why a reproducer cannot be written or tried.
+//! The errors of writing or running a reproducer.
 
 use std::path::PathBuf;
 use syn::spanned::Spanned;
 
-/// Why a reproducer cannot be written or tried.
+/// Why a reproducer cannot be written or run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The source is not valid Rust.
@@ -14,7 +14,7 @@ pub enum Error {
         /// What the parser expected.
         message: String,
     },
-    /// The line has no generated test.
+    /// The source line with this number contains no generated test.
     #[error(
         "line {0} has no call of `Test::new` or `Test::pair` outside a macro. If the file has changed, run the test again"
     )]
@@ -24,13 +24,13 @@ pub enum Error {
     Unsupported {
         /// The line in the source.
         line: usize,
-        /// What is there, and what to write instead.
+        /// A description of the unsupported code, and of what to write instead.
         reason: String,
     },
     /// The scenario does not belong to this test.
     #[error("the scenario does not fit the test: {0}. If the file has changed, run the test again")]
     Mismatch(String),
-    /// A plain test could not tell the finding from correct behaviour.
+    /// A standalone test could not distinguish the finding from correct behaviour.
     #[error("a plain test cannot tell this finding from correct behaviour: {0}")]
     Indistinct(String),
     /// Cargo could not describe the package.

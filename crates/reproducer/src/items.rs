@@ -76,10 +76,10 @@ impl Visit<'_> for Traits {
     }
 }
 
-/// The names that kept code refers to.
+/// The names that the code copied into the reproducer refers to.
 struct Usage {
     mentioned: Names,
-    /// These include methods.
+    /// All identifiers in the copied code, including method names.
     all: Names,
     /// The names of the file's items.
     defined: Names,
@@ -114,7 +114,7 @@ impl Usage {
     }
 }
 
-/// The source of the imports and the source of the other items that this code of the user needs.
+/// Returns the source of the imports, and the other items in scope, that the user's expressions in `code` need.
 pub(crate) fn needed(scope: &Scope, code: &[&syn::Expr]) -> Result<(String, Vec<Item>), Error> {
     let mut usage = Usage {
         mentioned: code.iter().flat_map(|code| names::free(code)).collect(),

@@ -4,7 +4,7 @@ use crate::error::Error;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-/// Formats items, without their plain comments.
+/// Formats Rust items with `prettyplease`, which drops all comments except doc comments.
 pub(crate) fn pretty(code: &str) -> Result<String, Error> {
     Ok(prettyplease::unparse(&syn::parse_file(code)?))
 }

@@ -6,13 +6,13 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{Expr, ExprCall, ExprMethodCall, Item, Stmt};
 
-/// A generated test in its file.
+/// The builder chain of a generated test in its parsed source file, with the surrounding scope.
 #[derive(Clone)]
 pub(crate) struct Location<'a> {
     /// The call of `Test::new` or `Test::pair`.
     pub root: &'a ExprCall,
     pub is_pair: bool,
-    /// The methods that are called on it, in order.
+    /// The method calls that are chained onto the `Test::new` or `Test::pair` call, in order.
     pub methods: Vec<&'a ExprMethodCall>,
     pub scope: Scope<'a>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Scope<'a> {
     pub function: String,
     /// The items of the file and of each enclosing module and block, outermost first.
     pub items: Vec<&'a Item>,
-    /// How many inline modules enclose it.
+    /// The number of inline modules that enclose the expression.
     pub depth: usize,
     /// The variables and generic parameters of the enclosing function.
     pub locals: Names,

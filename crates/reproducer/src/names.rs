@@ -61,7 +61,7 @@ pub(crate) fn free(code: &syn::Expr) -> Names {
     &mentioned(code) - &bound.0
 }
 
-/// Takes an unused identifier that resembles `wish`.
+/// Returns an identifier that resembles `wish` and is not in `taken`, and adds it to `taken`.
 pub(crate) fn fresh(taken: &mut Names, wish: &str) -> String {
     let mut stem = wish.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_lowercase();
     if syn::parse_str::<syn::Ident>(&stem).is_err() || stem == "gen" {

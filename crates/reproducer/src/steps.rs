@@ -5,16 +5,16 @@ use crate::error::Error;
 use deadheat_report::scenario::{Call, Scenario};
 use syn::Expr;
 
-/// One call with its operation.
+/// One call of a scenario, with the test's operation that it invokes.
 pub(crate) struct Step<'a> {
-    /// Its index among all calls.
+    /// The index of the call among all calls of the scenario.
     pub index: usize,
     pub call: &'a Call,
     pub operation: &'a Operation<'a>,
     pub numbers: Vec<u8>,
 }
 
-/// The calls of the prefix, of each thread and of the suffix.
+/// Splits the scenario's calls into parts: those before the threads start, those of each thread, and those after the threads end.
 pub(crate) fn parts<'a>(chain: &'a Chain<'a>, scenario: &'a Scenario) -> Result<Vec<Vec<Step<'a>>>, Error> {
     if scenario.threads > scenario.text.len() + 1 {
         return Err(Error::Mismatch("it has more threads than its text".into()));
@@ -37,7 +37,7 @@ pub(crate) fn parts<'a>(chain: &'a Chain<'a>, scenario: &'a Scenario) -> Result<
     Ok(parts)
 }
 
-/// The constructor that the scenario names in front, or else the first.
+/// The constructor whose name starts the scenario's text (`name: ...`), or the test's first constructor if none is named.
 pub(crate) fn constructor<'a>(chain: &Chain<'a>, scenario: &Scenario) -> Result<&'a Expr, Error> {
     let name = scenario.text.split_once(": ").map_or("", |(name, _)| name.trim());
     let found = chain.constructors.iter().find(|(own, _)| own == name);
@@ -46,7 +46,7 @@ pub(crate) fn constructor<'a>(chain: &Chain<'a>, scenario: &Scenario) -> Result<
         .ok_or_else(|| Error::Mismatch(format!("the test has no constructor `{name}`")))
 }
 
-/// Whether a part uses an object of this kind before it makes one.
+/// Whether a sequence of calls uses an object of this kind before it creates one.
 pub(crate) fn needs(part: &[Step], kind: usize) -> bool {
     let mut operations = part.iter().map(|step| step.operation);
     let first = operations.find(|operation| operation.receiver == kind || operation.produces == Some(kind));

@@ -1,10 +1,10 @@
-//! Decides how a native round shows a finding, and writes the constants from which the harness judges rounds.
+//! Decides how a native execution of the scenario reveals a finding, and writes the constants that the harness checks each one against.
 
 use crate::chain::Chain;
 use crate::error::Error;
 use deadheat_report::scenario::{Outcome, Scenario, Violation};
 
-/// What the test looks for, in sentences for its head comment.
+/// Describes when the reproducer fails, for the comment at the top of its file.
 pub(crate) fn description(scenario: &Scenario) -> &'static str {
     let has_panic = (scenario.calls.iter()).any(|call| matches!(call.outcome, Outcome::Panicked(_)));
     match scenario.violation {
@@ -46,7 +46,7 @@ fn compares_outcomes(scenario: &Scenario) -> bool {
     )
 }
 
-/// Refuses a finding whose outcomes a correct structure may have too.
+/// Returns an error if a correct data structure could give the finding's outcomes too, or if the scenario refers to a missing call.
 pub(crate) fn check(chain: &Chain, scenario: &Scenario) -> Result<(), Error> {
     let calls = &scenario.calls;
     let is_pending = |index: usize| calls.get(index).is_some_and(|call| call.outcome == Outcome::Pending);
@@ -73,7 +73,7 @@ pub(crate) fn check(chain: &Chain, scenario: &Scenario) -> Result<(), Error> {
     Ok(())
 }
 
-/// The constants that the templates refer to.
+/// Generates the source of the constants that the harness code in `templates` refers to.
 pub(crate) fn constants(scenario: &Scenario) -> String {
     let (mut names, mut wrong) = (String::new(), String::new());
     for (index, call) in scenario.calls.iter().enumerate() {

@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 
-/// The name of the root in `uriBaseId`.
+/// The name that SARIF's `uriBaseId` uses for the root of the repository.
 pub(super) const BASE: &str = "%SRCROOT%";
-/// The variables in which GitHub Actions and GitLab CI name the checkout.
+/// The environment variables in which GitHub Actions and GitLab CI give the directory of the checkout.
 const CI_VARIABLES: [&str; 2] = ["GITHUB_WORKSPACE", "CI_PROJECT_DIR"];
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'/')
@@ -17,15 +17,15 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// The root of the sources.
+/// The root directory of the sources, with a cache of the SARIF location of each file.
 pub(crate) struct Repository {
     root: PathBuf,
     artifacts: HashMap<PathBuf, Value>,
 }
 
 impl Repository {
-    /// The repository that holds a location in the user's code. Without git it is the checkout of the CI job, or else the
-    /// nearest directory that holds both the location and the working directory.
+    /// Finds the git repository that contains `sample`, a location in the user's code. Without git, the root is the checkout of the CI job,
+    /// or else the nearest directory that contains both the location and the working directory.
     pub fn of(sample: Option<&Frame>) -> Repository {
         let here = std::env::current_dir().unwrap_or_default();
         let sample = sample.and_then(|frame| frame.path().canonicalize().ok());
@@ -50,17 +50,17 @@ impl Repository {
         }
     }
 
-    /// The root as an absolute URI.
+    /// The root of the repository as an absolute URI.
     pub fn uri(&self) -> String {
         format!("file://{}", encoded(&self.root.join("")))
     }
 
-    /// The path of a frame's file from the root, unless it is elsewhere.
+    /// The path of a frame's file relative to the repository root. `None` if the file is outside it or the frame has no line.
     pub fn within(&self, frame: &Frame) -> Option<PathBuf> {
         Some(locate(frame, &self.root)).filter(|path| path.is_relative() && frame.line > 0)
     }
 
-    /// The `artifactLocation` of a frame's file. One outside the repository gets an absolute URI.
+    /// The SARIF `artifactLocation` of a frame's file. A file outside the repository gets an absolute URI.
     pub fn artifact(&mut self, frame: &Frame) -> Value {
         let root = &self.root;
         let located = || match locate(frame, root) {
@@ -71,13 +71,13 @@ impl Repository {
     }
 }
 
-/// A submodule's files are named from the root of its parent.
+/// Whether a directory is the root of a git repository. A submodule does not count: its files are named from its parent's root.
 fn is_git_root(directory: &Path) -> bool {
     let git = directory.join(".git");
     git.is_dir() || std::fs::read_to_string(git).is_ok_and(|link| !link.contains("/modules/"))
 }
 
-/// A file's path from the root, or its absolute path if it is elsewhere.
+/// The path of a frame's file relative to `root`, or its absolute path if it is outside `root`.
 fn locate(frame: &Frame, root: &Path) -> PathBuf {
     let path = frame.path();
     let from_root = |path: PathBuf| path.strip_prefix(root).map_or(path.clone(), PathBuf::from);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 const NEXT_STEPS: &str = "`deadheat replay ID` repeats the run, and `deadheat verify ID` checks a fix.";
 
-/// A rule's title, what it means, and the usual remedy.
+/// The title, the description and the usual remedy for a kind of finding.
 fn texts(kind: FindingKind) -> [&'static str; 3] {
     match kind {
         FindingKind::DataRace => [
@@ -52,7 +52,7 @@ fn texts(kind: FindingKind) -> [&'static str; 3] {
     }
 }
 
-/// The rule of a kind of finding.
+/// The SARIF rule that describes a kind of finding.
 pub(super) fn rule(kind: FindingKind) -> Value {
     let [title, description, remedy] = texts(kind);
     let help = format!("{description} {remedy} {NEXT_STEPS}");

@@ -1,4 +1,4 @@
-//! The library that a generated test exercises. The test's own lines only call it, so reports show the library's.
+//! Identifies the library that a generated test exercises. The test only calls that library, so reports show the library's source lines.
 
 use crate::frame::Frame;
 use deadheat_model::Known;
@@ -18,7 +18,7 @@ fn root(frame: &Frame) -> Option<String> {
     Some(path[..start + names.filter(|name| name.ends_with('/')).map(str::len).sum::<usize>()].into())
 }
 
-/// Marks the frames of the dependency that an operation calls directly, if this stack is inside a scenario.
+/// If a stack is inside a generated test's scenario, sets `under_test` on the frames of the dependency that the operation calls directly.
 pub fn mark_library(stack: &mut [Frame]) {
     let Some(driver) = stack.iter().position(Frame::drives_scenario) else {
         return;

@@ -1,15 +1,16 @@
-//! A test with one scenario, made from the source of the generated test.
+//! Builds a regression test that runs one fixed scenario, from the source of the generated test that found it.
 
 use crate::frame::Frame;
 use crate::source::Sources;
 use std::path::{Path, PathBuf};
 
-/// The most lines of a generated test that are copied.
+/// The maximum number of lines that are copied from a generated test.
 const MAX_LINES: usize = 200;
 const INDENT: &str = "    ";
 
-/// The statement between these `lines` of `file`, with the scenario before its `run`. A relative file is sought in the directories of
-/// `frames`, then in `directory` and above it, since cargo names files from the workspace and runs tests in their package.
+/// Copies the test statement between these `lines` of `file`, and inserts `.scenario(..)` before its `.run()`. A relative `file` is looked
+/// up in the directories of `frames`, then in `directory` and its ancestors, since cargo names files relative to the workspace but runs
+/// tests in their package.
 pub fn regression_test(
     file: &str,
     lines: (u32, u32),

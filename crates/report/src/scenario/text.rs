@@ -4,11 +4,11 @@ use super::{Call, Exemption, Outcome, Scenario, Violation};
 use deadheat_api::protocol::{history, table};
 use std::collections::BTreeSet;
 
-/// The serial outcomes that are listed.
+/// The maximum number of serial outcomes that a report lists.
 const MAX_ALLOWED: usize = 6;
-/// A longer prefix shows only half as many calls at each end.
+/// The number of calls shown of a long prefix (the calls before the threads start): half from its start, half from its end.
 const MAX_PREFIX: usize = 6;
-/// The characters that are shown of a result.
+/// The maximum number of characters shown of a call's result.
 const MAX_RESULT: usize = 60;
 
 fn cell(call: &Call, outcome: &Outcome) -> String {
@@ -25,7 +25,7 @@ fn cell(call: &Call, outcome: &Outcome) -> String {
 }
 
 impl Violation {
-    /// What a finding with it is called, unless its kind says it.
+    /// The title of a finding with this violation. `None` if the finding's kind already describes it.
     pub(crate) fn title(self) -> Option<&'static str> {
         match self {
             Violation::NotLinearizable => Some("linearizability violation"),
@@ -64,7 +64,7 @@ impl Scenario {
         }
     }
 
-    /// What serial runs give for the calls on which they do not all agree with the execution. Empty without a violation.
+    /// Lists the results of serial runs, for the calls where some serial run differs from the failing execution. Empty without a violation.
     pub(crate) fn serial_results(&self) -> Vec<String> {
         let differs = |at: &usize| {
             self.allowed
@@ -102,7 +102,7 @@ impl Scenario {
         lines.into_iter().take(MAX_ALLOWED).chain(more).collect()
     }
 
-    /// Why a serial run with the same results does not count.
+    /// Explains why a serial run with the same results does not excuse the execution: real-time order, or a call that should have woken.
     pub(crate) fn real_time(&self) -> Option<String> {
         if let Some(call) = self.restarted.and_then(|at| self.calls.get(at)) {
             let (whose, call) = (self.whose(call), &call.call);
@@ -128,7 +128,7 @@ impl Scenario {
         })
     }
 
-    /// The advice for a structure that is meant to behave so. The `others` are those of further entries.
+    /// Advises which exemption to add to the test if the behaviour is intended. `others` are the scenarios of the bug's other findings.
     pub(crate) fn hint<'a>(&'a self, others: impl Iterator<Item = &'a Scenario>) -> Option<String> {
         let line = |exemption: &Exemption| match exemption {
             Exemption::MayFail { operation, result } => format!("`.may_fail({operation:?}, {result:?})`"),

@@ -1,4 +1,4 @@
-//! The parts of the JSON schema that schemars cannot derive, since the vocabulary crate knows nothing of schemas.
+//! The parts of the JSON schema that schemars cannot derive, since their types are in the `model` crate, which has no schema support.
 
 use deadheat_model::{Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use schemars::{Schema, SchemaGenerator, json_schema};

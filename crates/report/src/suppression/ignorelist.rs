@@ -1,7 +1,7 @@
-//! Clang's sanitizer special case list (`-fsanitize-ignorelist`), as rules for the races whose access it leaves out.
+//! Turns Clang's sanitizer special case list (`-fsanitize-ignorelist`) into rules that suppress races with an access in the listed code.
 //!
-//! `fun:` patterns match mangled names there, and reports have demangled ones, so mangled patterns are translated. Of the
-//! glob syntax only `*` is supported; a pattern with more matches nothing.
+//! Clang matches `fun:` patterns against mangled names, but reports have demangled ones, so mangled patterns are translated. Of the glob
+//! syntax only `*` is supported; a pattern that uses other glob syntax matches nothing.
 
 use super::{MAX_RULES, Rule, Type, names, template};
 use crate::symbol::demangle;
@@ -33,7 +33,7 @@ pub(super) fn rules(text: &str) -> Vec<Rule> {
     rules
 }
 
-/// A pattern for demangled names: `_ZN5cache5Table*` becomes `*cache::Table::*`.
+/// Translates a pattern for mangled names into one for demangled names: `_ZN5cache5Table*` becomes `*cache::Table::*`.
 fn function_pattern(pattern: &str) -> String {
     if !pattern.contains('*') {
         return names::normalised(&demangle(pattern));

@@ -11,7 +11,7 @@ use deadheat_model::{AccessKind, FindingKind, MisuseKind};
 /// `std::string` as other tools print it, after [`normalised`].
 const STRING_IN_FULL: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char>>";
 
-/// Sets of names, each with the types that look at it.
+/// Sets of a finding's names (functions, files, modules, variables), each with the suppression types that are matched against it.
 type Names = Vec<(&'static [Type], Vec<String>)>;
 
 pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
@@ -121,7 +121,7 @@ fn report_options(finding: &Finding) -> Vec<String> {
     options.iter().map(|name| name.to_string()).collect()
 }
 
-/// Demanglers differ in whether they write `> >` or `>>`.
+/// Rewrites `> >` as `>>` in a demangled name, since demanglers differ in which they write.
 pub(super) fn normalised(name: &str) -> String {
     name.replace("> >", ">>").replace("> >", ">>")
 }
@@ -142,8 +142,8 @@ fn frame_names<'a>(frames: impl IntoIterator<Item = &'a Frame>) -> Vec<String> {
 
 const DEALLOCATORS: [&str; 3] = ["free", "operator delete(void*)", "operator delete[](void*)"];
 
-/// The library function that makes an access on behalf of its caller. Where the compiler did not record it, the source
-/// at the call names it.
+/// The names of the library function that makes an access on behalf of its caller, such as `memcpy`. If the compiler did not record the
+/// function, its name is read from the source line of the call.
 fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
     let mut names = Vec::new();
     if access.kind == AccessKind::Free {
@@ -172,7 +172,7 @@ fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
     names
 }
 
-/// The functions of one operation, for each kind of object.
+/// The pthread functions that perform one operation, such as unlocking, for each kind of synchronisation object.
 type Calls = [(&'static str, &'static [&'static str]); 4];
 
 const TAKING: Calls = [
@@ -194,7 +194,7 @@ const DESTROYING: Calls = [
     ("condition variable", &["pthread_cond_destroy"]),
 ];
 
-/// The functions for the object whose description starts with its kind.
+/// Looks up the function names in `calls` for `object`, a description that starts with the object's kind, such as `mutex`.
 fn calls(object: &str, calls: &Calls) -> Vec<String> {
     let of_kind = calls.iter().filter(|(kind, _)| object.starts_with(kind));
     of_kind
@@ -230,7 +230,7 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
     names
 }
 
-/// The annotations whose calls can be this misuse of an annotated lock.
+/// The annotation functions whose calls can commit this kind of misuse on an annotated lock.
 fn annotations(kind: MisuseKind) -> &'static [&'static str] {
     use MisuseKind::*;
     match kind {
@@ -250,7 +250,7 @@ fn type_of(kind: MisuseKind) -> &'static [Type] {
     }
 }
 
-/// Where the threads of a finding are.
+/// The stacks of a finding's accesses, blocked threads, tasks, misuse and use after free.
 fn stacks(finding: &Finding) -> Vec<&Vec<Frame>> {
     let misuse = finding.misuse.iter().flat_map(|m| [&m.stack, &m.taken]);
     let waiting = finding.threads.iter().map(|t| &t.stack);

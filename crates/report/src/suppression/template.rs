@@ -1,4 +1,4 @@
-//! The sanitizers' templates, and an index that finds the few that can match a name.
+//! Matches the patterns ("templates") of sanitizer suppressions, with an index that finds the few that can match a name.
 //!
 //! A template is found anywhere in a name unless `^` ties it to the start or `$` to the end; `*` stands for any characters
 //! (`TemplateMatch` in `sanitizer_common.cpp`).
@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 /// A template is indexed by at most this many bytes of its longest literal part.
 const KEY_BYTES: usize = 32;
 
-/// Templates by a piece of text that each needs. A lookup costs the length of the name, whatever their number.
+/// Indexes each template by a substring that any match must contain. A lookup is linear in the name, however many templates exist.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     by_text: HashMap<Box<[u8]>, Vec<usize>>,

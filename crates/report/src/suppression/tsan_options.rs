@@ -15,7 +15,7 @@ pub struct TsanOptions {
 }
 
 impl TsanOptions {
-    /// Adds the options of a text, and those of the files that it includes, whose names start at `directory`.
+    /// Adds the options in a text, and those in the files that it includes. Included paths are relative to `directory`.
     pub fn read(&mut self, options: &str, directory: &Path) -> Result<(), String> {
         const QUOTES: [char; 2] = ['"', '\''];
         let mut quoted = false;

@@ -1,8 +1,8 @@
-//! The field of a heap block at an offset.
+//! Names the struct field at an offset in a heap block.
 //!
-//! A block has no type of its own. The variables of the functions that allocate and access it point to some types, and those that fit the
-//! block are its candidates. A candidate counts if the source of the access names its field, so that a type of the right size is not taken
-//! by chance. Without the source, the size must be exact.
+//! A heap block has no type of its own. Its candidate types are those that fit the block and that the variables of the allocating and
+//! accessing functions point to. A candidate counts only if the source line of the access names its field, so that an unrelated type of the
+//! right size is not chosen. Without the source, the size must match exactly.
 
 use super::dwarf::{Entry, Unit, reference};
 use super::types;
@@ -11,37 +11,37 @@ use crate::finding::SourceName;
 use gimli::UnitOffset;
 use std::collections::{HashMap, HashSet, VecDeque};
 
-/// The most types that are looked at for one function.
+/// The maximum number of types that are examined for one function.
 const MAX_TYPES: usize = 4096;
-/// The most bytes before an object in its block, as in those of `Arc` and `make_shared`.
+/// The maximum size of a header before the object in a heap block, as in the blocks of `Arc` and `make_shared`.
 const MAX_HEADER: u64 = 24;
 
-/// A structure as it is named, and its size.
+/// A structure that a variable points to: the DWARF entry by which it is named (possibly a typedef), and its size.
 type Pointee = (UnitOffset, u64);
 
-/// The answers so far. A hunt asks about the same functions and fields for hundreds of candidates.
+/// A cache of type and field lookups. A search asks about the same functions and fields for hundreds of race candidates.
 #[derive(Default)]
 pub(super) struct KnownFields {
-    /// By the start of a function.
+    /// The structures that a function's variables point to, by the function's start address.
     pointees: HashMap<u64, Vec<Pointee>>,
-    /// By the unit, the type and the offset.
+    /// The name of a field and whether it is a pointer, by compilation unit, type and offset.
     fields: HashMap<(usize, UnitOffset, u64), Option<(SourceName, bool)>>,
 }
 
-/// A field that may lie at the offset.
+/// A struct field that may be the one at the accessed offset of a heap block.
 pub(super) struct Candidate {
     /// The type and the field: `job.next`.
     pub name: SourceName,
-    /// Whether the type has the size of the block.
+    /// Whether the type has exactly the size of the heap block.
     pub is_exact: bool,
-    /// Whether the block is much larger. Any small type fits such a block, as an element of an array.
+    /// Whether the heap block is much larger than the type. That is weak evidence: any small type fits, as an element of an array.
     pub is_part: bool,
-    /// Whether the field is a pointer, and so no lock.
+    /// Whether the field is a pointer, and so cannot itself be a lock.
     pub is_pointer: bool,
 }
 
 impl Candidate {
-    /// Whether one of these lines has the name of the field, or of one that contains it.
+    /// Whether one of these source lines mentions the field, or a field that contains it.
     pub fn is_named_in(&self, lines: &[String]) -> bool {
         let (_, fields) = self.name.name.split_once('.').unwrap_or_default();
         words(fields).any(|field| lines.iter().any(|line| words(line).any(|word| word == field)))
@@ -53,7 +53,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| word.starts_with(|c: char| !c.is_numeric()))
 }
 
-/// The one candidate that is a member of the function's own class, and that this line of the function names. C++ needs no `this->` for it.
+/// The only candidate that is a member of the function's own class and is named in this source line. C++ needs no `this->` for it.
 pub(super) fn own_member(candidates: &[Candidate], function: &str, line: &str) -> Option<SourceName> {
     let scope = function.split(['(', '<']).next()?;
     let is_own = |name: &&SourceName| {
@@ -70,7 +70,7 @@ pub(super) fn own_member(candidates: &[Candidate], function: &str, line: &str) -
     own.all(|other| other.name == first.name).then(|| first.clone())
 }
 
-/// The candidate that the words of these source lines confirm, unless others contradict it. `lines` is empty if the source is missing.
+/// Picks the candidate field that these source lines name, unless other candidates contradict it. Without source, `lines` is empty.
 pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option<SourceName> {
     let fields = |candidate: &Candidate| candidate.name.name.split_once('.').unwrap_or_default().1.to_owned();
     let is_named = |word: &str| lines.iter().any(|line| words(line).any(|own| own == word));
@@ -90,12 +90,12 @@ pub(super) fn chosen(mut candidates: Vec<Candidate>, lines: &[String]) -> Option
     candidates.iter().all(agrees).then(|| first.name.clone())
 }
 
-/// Whether a line has `.member` or `->member`, and does not only follow that as a pointer.
+/// Whether a source line has `.member` or `->member` that is not itself dereferenced with `->`.
 fn selects(line: &str, member: &str) -> bool {
     uses(line, member).any(|before| before.ends_with('.') || before.ends_with("->"))
 }
 
-/// The text before each place where a line has this name and does not follow it as a pointer.
+/// For each use of `name` in a source line that is not dereferenced with `->`, yields the text before it.
 fn uses<'a>(line: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
     line.match_indices(name).filter_map(move |(at, _)| {
         let after = &line[at + name.len()..];
@@ -105,7 +105,8 @@ fn uses<'a>(line: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
 }
 
 impl Variables {
-    /// The candidates that the function with this code address knows of, the nearest to its variables first.
+    /// The fields that may lie at `offset` in a heap block of `size` bytes, among the types reachable from the variables of the function at
+    /// `pc`. Types that are fewer pointers away come first.
     pub(super) fn heap_fields(&self, pc: u64, size: u64, offset: u64) -> Vec<Candidate> {
         let Some(function) = self.function_at(pc) else {
             return Vec::new();
@@ -136,7 +137,7 @@ impl Variables {
         candidates
     }
 
-    /// The name of the field at an offset in a type, and whether it is a pointer. The name begins at the outermost type of the user's.
+    /// The name of the field at an offset in a type, and whether it is a pointer. The name starts at the outermost user-defined type.
     fn field(&self, unit: &Unit, of: UnitOffset, offset: u64) -> Option<(SourceName, bool)> {
         let (steps, _) = types::path(&self.debug, unit, of, offset);
         let first = steps.iter().position(|step| {
@@ -159,7 +160,7 @@ impl Variables {
         name.name.contains('.').then_some((name, is_pointer))
     }
 
-    /// The types of the variables of a function, and then those of its unit's static variables.
+    /// The types of a function's variables, followed by those of the static variables of its compilation unit.
     fn variable_types(&self, unit: &Unit, function: &Function) -> Option<Vec<UnitOffset>> {
         let (mut entries, mut found) = (unit.entries_at_offset(function.at).ok()?, Vec::new());
         let outer = entries.next_dfs().ok()??.depth();
@@ -173,7 +174,7 @@ impl Variables {
     }
 }
 
-/// The structures that values of these types point to, directly or through further ones.
+/// The structures that values of the `roots` types point to, directly or through other structures.
 fn pointees(unit: &Unit, roots: Vec<UnitOffset>) -> Vec<Pointee> {
     let mut open = VecDeque::from_iter(roots.into_iter().map(|at| (at, false)));
     let (mut seen, mut found) = (HashSet::new(), Vec::new());

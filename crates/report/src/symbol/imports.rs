@@ -1,4 +1,4 @@
-//! Finds the imported function that a call instruction calls. A stripped library does not name the functions that this one jumps to.
+//! Finds the imported function that a call instruction calls. The callee may jump on to functions that a stripped library does not name.
 
 use object::{Object, ObjectSegment, ObjectSymbol, ObjectSymbolTable, ReadCache, RelocationTarget};
 use std::collections::HashMap;
@@ -8,13 +8,13 @@ use std::path::Path;
 /// The bytes of `endbr64`, and the prefix `bnd`. Either may precede the jump in a procedure linkage table.
 const PREFIXES: [&[u8]; 2] = [&[0xf3, 0x0f, 0x1e, 0xfa], &[0xf2]];
 
-/// The imports of a file.
+/// The imported symbols of an ELF file, and the means to read its code.
 #[derive(Default)]
 pub(super) struct Imports {
-    /// The symbols, by the addresses of their slots.
+    /// The imported symbols, by the addresses of their relocation slots.
     slots: HashMap<u64, String>,
     file: Option<File>,
-    /// The addresses of its segments, with their positions in it.
+    /// The address range of each segment, with its offset in the file.
     segments: Vec<(std::ops::Range<u64>, u64)>,
 }
 

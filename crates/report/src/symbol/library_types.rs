@@ -1,4 +1,4 @@
-//! Tells the types of libraries from the user's, so that a variable is named `log`, a `std::vector<int>`, and not
+//! Distinguishes library types from the user's, so that a report names the variable `log`, a `std::vector<int>`, and not
 //! `log._M_impl._M_start`.
 //!
 //! A type belongs to a library if its outermost namespace does. Rust's types have no source file in DWARF, so a namespace is
@@ -13,7 +13,7 @@ use std::collections::HashMap;
 
 const STANDARD_NAMESPACES: [&str; 4] = ["std", "core", "alloc", "__gnu_cxx"];
 
-/// The outermost namespaces of a file's debug information.
+/// The outermost namespaces in a file's debug information, and which of them belong to libraries.
 #[derive(Default)]
 pub(super) struct LibraryTypes {
     /// The offsets at which the outermost namespace changes, ascending.
@@ -22,7 +22,7 @@ pub(super) struct LibraryTypes {
 }
 
 impl LibraryTypes {
-    /// Must be called for every entry, in order.
+    /// Records the outermost namespace of a DWARF entry. Must be called for every entry, in order.
     pub(super) fn visit(&mut self, debug: &Debug, unit: &Unit, entry: &Entry, namespace: Option<&str>) {
         if self.changes.last().and_then(|(_, name)| name.as_deref()) != namespace {
             let offset = entry.offset().to_debug_info_offset(&unit.header);
@@ -45,12 +45,12 @@ impl LibraryTypes {
         (STANDARD_NAMESPACES.contains(&name) || self.is_library.get(name) == Some(&true)).then_some(name)
     }
 
-    /// Whether a type is a library's.
+    /// Whether a type belongs to a library rather than to the user's code.
     pub(super) fn is_library(&self, debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
         self.library_of(unit, of).is_some() || is_class_of_library(debug, unit, of)
     }
 
-    /// The name of a variable's part without the members of libraries' types. `None` if that is its whole name.
+    /// The name of the part of `variable` that `steps` lead to, omitting members of library types. `None` if the full name is unchanged.
     pub(super) fn source_name(&self, debug: &Debug, unit: &Unit, variable: &str, steps: &[Step]) -> Option<SourceName> {
         let (mut name, mut library_type) = (String::from(variable), None::<String>);
         // Indices inside a library's type, which are kept only if they lead to a member of the user's.
@@ -87,7 +87,7 @@ impl LibraryTypes {
     }
 }
 
-/// Whether a library declares this class. Those of Qt have no namespace.
+/// Whether a class is declared in a library's file. This recognises classes without a namespace, such as Qt's.
 fn is_class_of_library(debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
     let class = unit
         .entry(of)
@@ -98,7 +98,7 @@ fn is_class_of_library(debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
         .is_some_and(|frame| !frame.of_user())
 }
 
-/// The file that declares an entry.
+/// The source file that declares a DWARF entry, as a frame.
 fn declaration(debug: &Debug, unit: &Unit, entry: &Entry) -> Option<Frame> {
     let AttributeValue::FileIndex(index) = entry.attr_value(gimli::DW_AT_decl_file)? else {
         return None;

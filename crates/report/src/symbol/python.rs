@@ -5,7 +5,7 @@ use super::types;
 use super::variables::Variables;
 
 impl Variables {
-    /// The member at an offset in each structure of this size that begins as a Python object does, with the structure's name.
+    /// For each structure of `size` bytes that starts with a Python object header, returns its name and its member at `offset`.
     pub(super) fn python_fields(&self, size: u64, offset: u64) -> Vec<(String, String)> {
         let mut fields = Vec::new();
         for unit in &self.debug.units {

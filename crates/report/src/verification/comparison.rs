@@ -1,4 +1,4 @@
-//! Compares a hunt in the new build with what is known of the old one.
+//! Checks a fix by comparing the search results for the new build with what is known about the old build.
 
 use super::obstacle::{Failure, Obstacle};
 use super::{Answer, Verification, needs_failure_search};
@@ -15,31 +15,31 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a hunt in the new build is compared with.
+/// The facts against which the search results for a new build are compared, to decide whether a bug is fixed.
 #[derive(Debug)]
 pub struct Comparison<'a> {
-    /// The entries of the bug, with the one that the user named first.
+    /// The findings that belong to the bug. The one that the user named comes first.
     pub entries: &'a [Finding],
     /// The other findings of the old build.
     pub known: &'a [Finding],
-    /// These accept further findings.
+    /// The baselines whose accepted findings also count as known.
     pub baselines: &'a [Arc<Baseline>],
     /// The weakest verdict of a new finding that counts against the fix.
     pub fails_on: Verdict,
-    /// The runs that hunts made in the old build.
+    /// The number of runs that the searches in the old build made.
     pub runs_before: u64,
-    /// Whether one of them is known to have passed.
+    /// Whether a run of the old build is known to have passed.
     pub had_passing_run: bool,
-    /// Whether the new build must end by itself.
+    /// Whether the new build must terminate by itself, without being stopped by a limit.
     pub must_end: bool,
     /// How the new build fails under the default schedule.
     pub failure: Option<Failure>,
-    /// The time limit that has stopped it under that schedule.
+    /// The time limit that stopped the new build under the default schedule, if any.
     pub stopped_after: Option<Duration>,
 }
 
 impl Comparison<'_> {
-    /// The answer that one hunt gives.
+    /// Decides from the report of one search in the new build whether the bug is still there.
     pub fn with(&self, report: Report) -> Verification {
         let (entries, before) = (self.entries, &self.entries[0]);
         let mut groups = report.groups();
@@ -106,7 +106,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// Whether the old build had this bug, or a baseline accepts it. A known timing assumption does not accept a bug.
+    /// Whether the old build had this bug, or a baseline accepts it. An old finding that was only a timing assumption does not cover a real
+    /// bug.
     fn is_known(&self, group: &Group<'_>, report: &Report) -> bool {
         let verdict = group.main().verdict.min(Verdict::Real);
         let proven = || group.entries.iter().filter(|entry| entry.verdict > Verdict::Suspected);
@@ -118,7 +119,7 @@ impl Comparison<'_> {
         proven().any(had) || self.baselines.iter().any(accepts)
     }
 
-    /// Whether the failure under the default schedule is that of a `known` concurrency bug, or of one that is suppressed.
+    /// Whether a `known` or suppressed concurrency bug explains the new build's failure under the default schedule.
     fn is_failure_explained(&self, known: &[&Group<'_>], report: &Report) -> bool {
         let Some(Failure { harm, .. }) = &self.failure else {
             return false;
@@ -136,8 +137,8 @@ impl Comparison<'_> {
                 .any(|entry| explains(entry))
     }
 
-    /// Withdraws the answer for a new build that does not end. It may hang, or may only be slower than the time limit. Either way,
-    /// its runs have not reached the checks at its end.
+    /// Changes the answer to `Unknown` if the new build must terminate but does not. It may hang, or may only be slower than the time
+    /// limit. Either way, its runs have not reached the checks at its end.
     pub fn require_end(&self, result: &mut Verification) {
         let is_bounded = result.stats.remaining.contains(&Remaining::BoundedRuns);
         let is_open = matches!(result.answer, Answer::NotReproduced | Answer::Unknown);
@@ -162,7 +163,7 @@ fn is_constant_failure(notice: &Notice, old: &Harm) -> bool {
     }
 }
 
-/// Whether a finding is the old bug in edited code: a race on the same object, the same failure, or a deadlock there.
+/// Whether `new` looks like the bug `old` in edited code: a race on the same object, the same failure, or a deadlock in the same function.
 fn resembles(old: &Finding, new: &Finding) -> bool {
     let object = |finding: &Finding| {
         let object = finding.object.as_ref()?;
@@ -183,7 +184,7 @@ fn shares_function(old: &Finding, new: &Finding) -> bool {
     !functions(old).is_disjoint(&functions(new))
 }
 
-/// The user's functions in which a finding's threads access, wait, misuse something or are interrupted.
+/// The user's functions in which a finding's threads access memory, wait, misuse synchronisation or are preempted.
 fn functions(finding: &Finding) -> BTreeSet<String> {
     let accesses = finding
         .accesses

@@ -13,13 +13,13 @@ use std::time::Duration;
 /// How the new build's run under the default schedule fails.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// How it ends.
+    /// The kind and the details of the failure.
     pub harm: Harm,
-    /// The lines of its output that describe the failure.
+    /// The lines of the run's output that describe the failure.
     pub output: Vec<String>,
 }
 
-/// See the module. JSON has it as a sentence.
+/// A reason why a finding's absence from the new build does not show that it is fixed. JSON has it as a sentence.
 #[derive(Clone, Debug)]
 pub enum Obstacle {
     /// The executable is gone.
@@ -36,29 +36,29 @@ pub enum Obstacle {
     SkipsItself,
     /// The program starts fewer threads, and does not enter a function of the finding.
     CodeNotExecuted {
-        /// The function.
+        /// The function of the finding that is no longer called.
         function: String,
-        /// The threads that it starts.
+        /// The number of threads that the new build starts.
         threads: usize,
-        /// The threads that the finding's run started, at least.
+        /// A lower bound on the number of threads that the finding's run started.
         before: usize,
     },
     /// This rule suppresses the finding.
     Suppressed(String),
     /// The finding is in this library, which is no longer instrumented.
     Uninstrumented(String),
-    /// The statements of a race are gone, and other functions than before are exempt from detection.
+    /// The statements of a race were not checked, and the set of functions that are exempt from detection has changed.
     Exempt,
-    /// No run passes.
+    /// No run of the new build passes.
     Fails(Option<Failure>),
     /// A generated test fails without any concurrency.
     FailsSerially,
-    /// The program does not end; a time limit has stopped it if one is given.
+    /// The program does not terminate. The value is the time limit that stopped it, if any.
     Endless(Option<Duration>),
 }
 
 impl Obstacle {
-    /// Whether the test was executed and checked.
+    /// Whether the test was executed and checked despite this obstacle.
     pub(super) fn has_run(&self) -> bool {
         matches!(
             self,
@@ -158,7 +158,7 @@ pub fn entered_functions(finding: &Finding) -> Vec<&str> {
     compiled.map(|frame| frame.function.as_str()).collect()
 }
 
-/// What keeps a hunt with the `new` notices from seeing a finding that a hunt with the `old` ones has made.
+/// Finds what now hides a finding from detection, by comparing the notices of the `new` search with those of the `old` one that found it.
 pub fn newly_hidden(finding: &Finding, old: &[Notice], new: &[Notice]) -> Option<Obstacle> {
     let frames = finding.accesses.iter().filter_map(|access| access.stack.first());
     let has_access = |library: &&String| {

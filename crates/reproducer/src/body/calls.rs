@@ -1,4 +1,4 @@
-//! Writes the calls of one thread, and follows the guards and futures that it holds.
+//! Writes the calls of one thread, and tracks the guards and futures that the thread holds.
 
 use super::{Handles, Writer};
 use crate::chain::{Action, Operation, Origin};
@@ -10,13 +10,13 @@ use crate::symptom;
 /// A guard or a future that its thread has not consumed.
 struct Held<'s, 'a> {
     variable: String,
-    /// The call that returned it.
+    /// The call that returned the guard or future.
     origin: &'s Step<'a>,
-    /// That call was not made, so there is no variable.
+    /// The call that would have returned the guard or future was skipped, so the variable does not exist.
     is_missing: bool,
 }
 
-/// For each call on a guard or future, the position of the call that returned it: the newest that is not consumed.
+/// For each call on a guard or future, the position of the call that returned its receiver, which is the newest one not yet consumed.
 fn origins(part: &[Step], is_held: impl Fn(usize) -> bool) -> Result<Vec<Option<usize>>, Error> {
     let (mut open, mut origins) = (Vec::<usize>::new(), Vec::new());
     for (position, Step { operation, call, .. }) in part.iter().enumerate() {
@@ -103,7 +103,8 @@ impl<'a> Writer<'a> {
         format!("{}.skip({})", self.body.round, step.index)
     }
 
-    /// Inlines the user's code for a call. `borrow` goes in front of the receiver. If there is none, methods borrow it themselves.
+    /// Inlines the user's code for a call. `borrow` is the prefix for the receiver, such as `&mut `; with `None`, each method call borrows
+    /// it.
     fn apply(&mut self, step: &Step<'a>, borrow: Option<&str>, receiver: &str) -> Result<Inlined, Error> {
         let mismatch = || Error::Mismatch(format!("`{}` does not match its operation", step.call.call));
         let code = step.operation.code.ok_or_else(mismatch)?;
@@ -211,7 +212,7 @@ impl<'a> Writer<'a> {
         }))
     }
 
-    /// Puts a receiver aside for the call `index`, which begins with `step`, and writes the statement that starts it afresh.
+    /// Saves a spare receiver for the blocked call `index`, which begins with `step`, and prepares the statement that retries the call.
     ///
     /// The spare handle lives only as long as the call, so that it keeps no channel open.
     fn prepare_restart(&mut self, step: &Step<'a>, index: usize, handles: &Handles) -> Result<(), Error> {

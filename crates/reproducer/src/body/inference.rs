@@ -1,4 +1,4 @@
-//! Keeps the types that the generated test infers from code that the scenario does not run.
+//! Preserves type inference where the generated test infers a type from code that the scenario does not run.
 //!
 //! In `Test::new(|| Queue::new(2))`, only `push` may say what the queue holds. Types are not resolved here, so such
 //! code is kept under `if false` whenever the constructor names no type arguments.
@@ -29,7 +29,7 @@ impl<'a> Writer<'a> {
         has_arguments && !names::all(constructor).contains("_") || self.arguments.items.iter().any(is_plain)
     }
 
-    /// The expression for a constructor. A further one may take its type from the first.
+    /// Writes the expression for a constructor. If only the test's first constructor names the type, a dead branch calls that one too.
     pub(super) fn typed_constructor(&mut self, constructor: &'a Expr) -> Result<String, Error> {
         let (made, first) = (
             self.inline(constructor, &[])?.expression(),
@@ -43,7 +43,7 @@ impl<'a> Writer<'a> {
         Ok(format!("if true {{ {made} }} else {{ {first} }}"))
     }
 
-    /// Writes a call that is never made for each type of argument that no call of the scenario has.
+    /// Helps type inference: for each argument type that no call of the scenario uses, writes a call under `if false`.
     pub(super) fn hint_types(&mut self, constructor: &Expr, parts: &[Vec<Step>], main: &Handles) -> Result<(), Error> {
         if self.is_typed(constructor) || self.is_typed(self.chain.constructors[0].1) {
             return Ok(());
