@@ -1,7 +1,7 @@
 //! The state of all atomic locations, by address.
 //!
-//! Granules with the same state can share one [`Granule`], which is copied before it changes. An array of counters then costs
-//! four bytes per granule. A shared granule has no lock words, since a word knows its address.
+//! Granules (aligned 8-byte blocks) with the same state can share one [`Granule`], which is copied on write. An array of counters then
+//! costs four bytes per granule. A shared state has no lock words (atomics used as locks), since each of those stores its address.
 
 use crate::atomics::{Granule, parts};
 use crate::lock_word::Word;
@@ -9,48 +9,48 @@ use alloc::{vec, vec::Vec};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// The index of a granule's state.
+/// The index of a granule's state in the table of atomic locations.
 pub(crate) type Place = u32;
 
-/// The place of a granule of which nothing is known. Its state stays empty.
+/// The state index of every granule of which nothing is known. That state stays empty.
 const ABSENT: Place = 0;
-/// The place of all granules beyond the limit.
+/// The index of the one state that all granules share which were added after the table reached its limit.
 const OVERFLOW: Place = 1;
 
-/// The granules of a line, and its bytes.
+/// The number of 8-byte granules in a line, the unit in which the table maps addresses to states.
 const LINE_GRANULES: usize = 16;
 const LINE_BYTES: u64 = 8 * LINE_GRANULES as u64;
-/// Lines that are found without hashing.
+/// The size of the cache of recently used lines, which are found without hashing.
 const RECENT_LINES: usize = 16;
-/// Buckets of the filter that spares most frees a look-up.
+/// The number of buckets in the counting filter that lets most frees skip the hash table look-up.
 const FILTER: usize = 4096;
 
 #[derive(Default)]
 struct State {
     granule: Granule,
-    /// The addresses that have this state, and the remembered writes that name it.
+    /// The reference count: the granules that have this state, plus the cached fenced writes that refer to it.
     references: u32,
 }
 
-/// See the module.
+/// The synchronisation state of all atomic locations, by address. Granules (8-byte blocks) can share a state, with copy on write.
 pub(crate) struct Atomics {
-    /// The most states.
+    /// The maximum number of states in the table.
     pub limit: usize,
-    /// Operations on granules beyond the limit.
+    /// The number of operations on granules that got no state of their own, because the table had reached its limit.
     pub overflowed: u64,
-    /// How often a place has become vacant, or a remembered write has given one up.
+    /// How often a state index may have changed its meaning: its state was freed, or a cached fenced write that referred to it was evicted.
     pub reuses: u64,
     states: Vec<State>,
     vacant: Vec<Place>,
-    /// The first one stands for every line without a state.
+    /// For each line of memory, the state indices of its granules. The first element stands for every line without a state.
     lines: Vec<[Place; LINE_GRANULES]>,
     vacant_lines: Vec<u32>,
     /// Indices of `lines`, by address divided by [`LINE_BYTES`].
     index: HashMap<u64, u32, FxBuildHasher>,
     recent: [(u64, u32); RECENT_LINES],
-    /// The number of lines, by hash.
+    /// A counting filter: the number of lines in the table for each hash bucket.
     filter: Vec<u32>,
-    /// The granule that was looked up last.
+    /// The address and state index of the granule that was looked up last.
     last: (u64, Place),
 }
 
@@ -79,7 +79,7 @@ impl Atomics {
         }
     }
 
-    /// The most states that were in use at once.
+    /// The peak number of states that were in use at once.
     pub fn most_states(&self) -> usize {
         self.states.len() - 1 - OVERFLOW as usize
     }
@@ -98,7 +98,7 @@ impl Atomics {
         self.recent[number as usize % RECENT_LINES] = (number, self.index.get(&number).copied().unwrap_or(0));
     }
 
-    /// The granule's own place, which is never that of the granules beyond the limit.
+    /// The index of the granule's own state, or `ABSENT` if it has none. Never returns the shared `OVERFLOW` state.
     #[inline(always)]
     pub fn own_place(&mut self, granule: u64) -> Place {
         if self.last.0 != granule {
@@ -108,7 +108,7 @@ impl Atomics {
         self.last.1
     }
 
-    /// Where what is known of the granule is.
+    /// The index of the state that describes the granule: its own, else the overflow state if the table has overflowed, else `None`.
     #[inline(always)]
     pub fn place(&mut self, granule: u64) -> Option<Place> {
         match self.own_place(granule) {
@@ -117,13 +117,13 @@ impl Atomics {
         }
     }
 
-    /// The state at a place.
+    /// The granule state with this index.
     #[inline(always)]
     pub fn at(&self, place: Place) -> &Granule {
         &self.states[place as usize].granule
     }
 
-    /// The same, to change its lock words.
+    /// The granule state with this index, for changing its lock words (atomics used as locks).
     #[inline(always)]
     pub fn at_mut(&mut self, place: Place) -> &mut Granule {
         &mut self.states[place as usize].granule
@@ -143,13 +143,13 @@ impl Atomics {
         &mut self.states[place as usize].granule.words
     }
 
-    /// Whether a write to a granule with this place needs a new state.
+    /// Whether the state with this index is not owned by exactly one granule, so that a write must copy it first.
     #[inline(always)]
     pub fn is_shared(&self, place: Place) -> bool {
         self.states[place as usize].references != 1
     }
 
-    /// A state that only this granule has; `false` with the common one when there are too many.
+    /// Returns a state that only this granule has, and `true`. If the table is full, returns the shared overflow state and `false`.
     #[inline(always)]
     pub fn get_or_make(&mut self, granule: u64) -> (&mut Granule, bool) {
         let mut place = self.own_place(granule);
@@ -176,7 +176,7 @@ impl Atomics {
         copy
     }
 
-    /// Gives the granule the state at this place.
+    /// Makes the granule refer to the state with this index, and releases its previous state.
     #[inline(always)]
     pub fn assign(&mut self, granule: u64, place: Place) {
         let number = granule / LINE_BYTES;
@@ -202,7 +202,7 @@ impl Atomics {
         line as usize
     }
 
-    /// Keeps the state at this place as it is, until it is released.
+    /// Adds a reference to the state with this index, which keeps the state unchanged until the reference is released.
     #[inline(always)]
     pub fn retain(&mut self, place: Place) {
         if place != ABSENT {
@@ -210,7 +210,7 @@ impl Atomics {
         }
     }
 
-    /// See [`retain`](Self::retain).
+    /// Drops a reference that [`retain`](Self::retain) added, and frees the state if that was the last one.
     #[inline(always)]
     pub fn release(&mut self, place: Place) {
         if place != ABSENT {
@@ -234,12 +234,12 @@ impl Atomics {
         self.states.len() - self.vacant.len() - 2
     }
 
-    /// All lock words.
+    /// The lock words (atomics used as locks) of all granules.
     pub fn all_words(&self) -> impl Iterator<Item = &Word> {
         self.states.iter().flat_map(|state| &state.granule.words)
     }
 
-    /// The bytes are another object's from now on.
+    /// Forgets the state of these bytes, because they now belong to another object. Calls `dropped` for each lock word that is removed.
     pub fn forget(&mut self, address: u64, len: u64, dropped: &mut impl FnMut(&Word)) {
         if self.index.is_empty() || len == 0 {
             return;

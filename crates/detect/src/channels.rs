@@ -1,4 +1,4 @@
-//! Run 2: how the second thread of a race has learned that the first one made its access.
+//! Finds, in the second detection run, how the second thread of a race learned that the first thread had made its access.
 //!
 //! A *channel* is a write and a read of its value in another thread, which happens-before leaves unordered. They are either a
 //! race themselves, or atomic with too weak an ordering. Data that is published through a channel races too, and the report uses
@@ -9,42 +9,43 @@ use crate::vector_clock::Epoch;
 use alloc::{vec, vec::Vec};
 use deadheat_model::ThreadId;
 
-/// The granules whose last write is kept.
+/// The number of slots in the table that keeps the last write to each granule (8-byte block).
 const WRITES: usize = 4096;
-/// The channels that are kept for each reading thread.
+/// The maximum number of channels (unordered reads of another thread's write) that are kept for each reading thread.
 const READS: usize = 32;
 
-/// An access at one end of a channel.
+/// The write or the read of a channel: a pair of accesses that passes a value between threads without happens-before order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
-    /// The thread that makes it.
+    /// The thread that makes the access.
     pub thread: ThreadId,
-    /// The caller's number of the statement.
+    /// The caller's identifier for the accessing statement.
     pub site: u64,
-    /// The granule that it touches.
+    /// The granule (8-byte block) that the access touches.
     pub granule: u64,
-    /// The bytes of the granule that it touches.
+    /// A bit mask of the granule's bytes that the access touches.
     pub mask: u8,
-    /// Whether it is atomic.
+    /// Whether the access is atomic.
     pub is_atomic: bool,
 }
 
-/// See the module.
+/// A write, and a read of its value in another thread, that happens-before leaves unordered: a race, or atomics with too weak an ordering.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Channel {
     /// The site of the write.
     pub write: u64,
     /// The site of the read.
     pub read: u64,
-    /// Whether both are atomic.
+    /// Whether both the write and the read are atomic.
     pub is_atomic: bool,
-    /// The caller's number of the write's stack, if that is atomic and does not release.
+    /// The caller's identifier for the write's call stack, if the write is atomic and has no release ordering.
     pub relaxed_write: Option<u32>,
-    /// The caller's number of the read's stack.
+    /// The caller's identifier for the read's call stack.
     pub read_stack: u32,
     /// Whether the read acquires.
     pub acquires: bool,
-    /// Whether the read has since found the value of another statement, so that it may have been waiting for that one.
+    /// Whether the reading statement has since read a value from another writing statement, so that it may have been waiting for that
+    /// value.
     pub is_superseded: bool,
 }
 
@@ -56,12 +57,12 @@ struct Write {
     stack: Option<u32>,
 }
 
-/// The recent writes, and the channels through which each thread has read.
+/// The recent writes, and for each thread the channels: its reads of other threads' writes that happens-before leaves unordered.
 #[derive(Default)]
 pub struct Channels {
     time: u64,
     writes: Vec<Option<Write>>,
-    /// By reading thread, in the order of the last reads.
+    /// For each reading thread, its channels with their writes, least recently read first.
     reads: Vec<Vec<(Channel, Write)>>,
 }
 
@@ -75,7 +76,7 @@ impl Channels {
         self.time
     }
 
-    /// Notes a write. An atomic one that does not release comes with its stack.
+    /// Records a write. `stack` is given for an atomic write without release ordering.
     pub fn write(&mut self, hb: &HappensBefore, end: End, stack: Option<u32>) {
         if self.writes.is_empty() {
             self.writes = vec![None; WRITES];
@@ -89,7 +90,7 @@ impl Channels {
         });
     }
 
-    /// Notes a read, after it has acquired what it acquires.
+    /// Records a read, and a channel if the write that it reads is unordered. Call this after any acquire of the read has updated `hb`.
     pub fn read(&mut self, hb: &HappensBefore, end: End, acquires: bool, stack: impl FnOnce() -> u32) {
         let Some(&Some(write)) = self.writes.get(slot(end.granule)) else {
             return;

@@ -12,10 +12,10 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Components of a leaf and children of a branch: with its tag and reference counts a node fits in 128 bytes.
+/// The number of clock components in a leaf. With `FAN_OUT` children in a branch, any node fits in 128 bytes with tag and reference counts.
 const LEAF: usize = 24;
 const FAN_OUT: usize = 12;
-/// Components below one root.
+/// The number of clock components in the subtree of one root.
 const ROOT: usize = LEAF * FAN_OUT * FAN_OUT;
 
 /// A subtree; `None` if all its components are 0.
@@ -27,14 +27,14 @@ enum Node {
     Branch([Link; FAN_OUT]),
 }
 
-/// Epochs by index; missing ones are 0. Most runs have few threads, so an unused one takes a single word.
+/// Vector clock components by index; missing ones are 0. Most runs have few threads, so an unused tree takes a single word.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClockTree(Option<Box<Components>>);
 
 #[derive(Clone, Debug, Default)]
 struct Components {
     tree: Tree,
-    /// An index and its epoch, which is not less than the tree's.
+    /// The index and epoch of the component that was set last. It overrides the tree's value, and is never less than that value.
     latest: Option<(usize, Epoch)>,
 }
 
@@ -115,7 +115,7 @@ impl ClockTree {
         grew
     }
 
-    /// Whether no component of `other` is greater.
+    /// Whether every component of `self` is at least the corresponding component of `other`.
     pub fn covers(&self, other: &ClockTree) -> bool {
         !self.clone().join(other)
     }
@@ -144,7 +144,7 @@ struct Tree {
 }
 
 impl Tree {
-    /// Whether the two share all their nodes.
+    /// Whether `self` and `other` share all their nodes.
     fn is_same(&self, other: &Tree) -> bool {
         let node = |link: &Link| link.as_ref().map(Rc::as_ptr);
         self.roots.iter().map(node).eq(other.roots.iter().map(node))

@@ -1,25 +1,25 @@
-//! A summary of the records of a granule that many threads have accessed.
+//! A summary of the access records of a granule (8-byte block) that many threads have accessed.
 //!
 //! Detached threads are never ordered before later ones, so each access would be compared with the records of all of them. The summary
-//! shows in a few steps that none of those can make a new pair.
+//! shows in a few steps that none of those records can give a new pair of racing statements.
 
 use crate::access_records::{Chain, Record, Records};
 use crate::lockset::{Lockset, Locksets};
 use alloc::vec::Vec;
 
-/// A granule with fewer chains is cheaper to search than to summarise.
+/// The number of chains of access records from which a granule gets a summary. With fewer, searching is cheaper than summarising.
 pub(crate) const MIN_CHAINS: usize = 64;
 
-/// All records of one statement.
+/// A summary of all access records that one statement has in a granule.
 pub(crate) struct Kind {
     pub statement: u32,
-    /// The bytes that any of them touches.
+    /// A bit mask of the bytes that any of the statement's accesses touches.
     pub mask: u8,
-    /// The locks that all of them hold.
+    /// The locks that were held at all of the statement's accesses.
     pub lockset: Lockset,
 }
 
-/// It may also cover records that were forgotten.
+/// A summary by statement of the access records of a granule that many threads have accessed. It may also cover forgotten records.
 #[derive(Default)]
 pub(crate) struct Crowd {
     pub kinds: Vec<Kind>,

@@ -1,4 +1,4 @@
-//! Remembers what relaxed writes after a release fence did to a granule's state.
+//! Caches how relaxed writes after a release fence change the synchronisation state of a granule (8-byte block).
 //!
 //! Each such write gives the fence's clock to its location. In a loop over an array most granules have the same state before
 //! the write, and so the same afterwards. They share it ([`crate::atomic_table`]), and a write only changes an index.
@@ -9,21 +9,21 @@ use crate::happens_before::HappensBefore;
 use alloc::vec::Vec;
 use deadheat_model::{MemoryOrder, ThreadId};
 
-/// Writes that are remembered. An array of bytes has some hundred different ones.
+/// The number of slots in the cache of writes. A loop over an array of bytes makes a few hundred different writes.
 const SLOTS: usize = 4096;
-/// States that are found by their contents.
+/// The number of slots in the table that finds granule states by their contents.
 const RESULTS: usize = 1024;
-/// Writes in a row, with no clock changing, before they are remembered. A shared state must be copied when another kind of
-/// write comes, which would slow reference counts.
+/// The number of consecutive writes without a clock change after which writes are cached. Caching makes granules share states, and a shared
+/// state must be copied when another kind of write comes, which would slow down reference counts.
 const WARM_UP: u32 = 16;
 
-/// All that a write's effect depends on.
+/// The cache key of a relaxed write after a release fence: everything that the write's effect depends on.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Key {
-    /// The number of the thread's fence, which is never 0.
+    /// The number that identifies the thread's last release fence. It is never 0.
     fence: u64,
     pub before: Place,
-    /// The bytes that it writes, and whether it reads them.
+    /// The write's offset and size in the granule, and whether it is a plain store or a read-modify-write, packed into bits.
     access: u32,
 }
 
@@ -34,28 +34,30 @@ impl Key {
     }
 }
 
-/// See the module.
+/// A cache of the state changes that relaxed writes after a release fence cause, so that repeating such a write only changes an index.
 #[derive(Default)]
 pub(crate) struct FencedWrites {
-    /// Each with the place afterwards. Both places are retained. It is empty until a write is remembered.
+    /// The cached writes, each with the index of the resulting state. The states before and after are retained. Empty until the first
+    /// write.
     known: Vec<(Key, Place)>,
-    /// The one that the last write used or added.
+    /// The cache entry that the last write used or added.
     last: (Key, Place),
-    /// Places by a hash of what they held once. They are not retained.
+    /// State indices, by a hash of the contents that each state had when it was entered. These states are not retained.
     results: Vec<Place>,
     /// [`HappensBefore::changes`] at the last write, and the writes since it changed.
     streak: (u64, u32),
 }
 
 impl FencedWrites {
-    /// The place after this write, if the thread has made one like it. It has then read what this one reads.
+    /// The index of the state after this write, if the thread has made an equal write before. It has then already read what this write
+    /// reads.
     #[inline(always)]
     pub fn find(&mut self, key: Key) -> Option<Place> {
         self.last = *self.known.get(key.slot()).filter(|(known, _)| *known == key)?;
         Some(self.last.1)
     }
 
-    /// Counts a write that is not known. Returns whether it is one of many in a row.
+    /// Counts a write that missed the cache. Returns whether enough writes came in a row, without a clock change, to start caching.
     pub fn is_warm(&mut self, changes: u64) -> bool {
         let earlier = if self.streak.0 == changes { self.streak.1 } else { 0 };
         self.streak = (changes, earlier.saturating_add(1));
@@ -74,7 +76,7 @@ impl FencedWrites {
         }
     }
 
-    /// The write to this granule is done. The caller has retained the place before it.
+    /// Caches the effect of a write to this granule that has just been made. The caller has retained the state before the write.
     pub fn remember(&mut self, atomics: &mut Atomics, key: Key, granule: u64) {
         let after = atomics.own_place(granule);
         atomics.retain(after);
@@ -87,7 +89,7 @@ impl FencedWrites {
     }
 }
 
-/// Stands for the release sequences of a granule. Granules with the same one are alike.
+/// Identifies the release sequences of a granule (8-byte block). Granules with equal values behave alike in atomic operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AtomicState(Place);
 
@@ -119,7 +121,7 @@ impl HappensBefore {
         !is_special && self.atomics.get(address & !7).words.is_empty() && (before == after || is_remembered)
     }
 
-    /// See [`can_repeat`](Self::can_repeat).
+    /// Gives the granule around this address a state, as the effect of an operation that [`can_repeat`](Self::can_repeat) has allowed.
     #[inline(always)]
     pub fn set_atomic_state(&mut self, address: u64, state: AtomicState) {
         self.atomics.assign(address & !7, state.0);

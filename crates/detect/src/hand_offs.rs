@@ -19,13 +19,13 @@ const MAX_ENTRIES: usize = 1 << 21;
 struct Log {
     /// The thread's full epoch and its count of acquires at its last report.
     seen: (Epoch, u32),
-    /// Each release with the epoch that it ended, ascending.
+    /// The thread's releases in ascending order, each as the epoch that it ended and the identifier of its location.
     releases: Vec<(Epoch, u32)>,
-    /// For each other thread: the acquires that learned of it, with the epoch learned, ascending.
+    /// For each other thread, the acquires that advanced this thread's clock for it: the new epoch and the location, in ascending order.
     acquires: Vec<Vec<(Epoch, u32)>>,
 }
 
-/// Where threads released and acquired.
+/// A log of the program locations at which each thread released and acquired, used to name the synchronisation that orders two accesses.
 #[derive(Default)]
 pub struct HandOffs {
     threads: Vec<Log>,
@@ -33,7 +33,7 @@ pub struct HandOffs {
 }
 
 impl HandOffs {
-    /// The thread may have synchronised. `location` is only called if it did.
+    /// Logs any release or acquire that the thread has made since the last call. `location` is only called if the thread synchronised.
     pub fn update(&mut self, hb: &HappensBefore, thread: ThreadId, location: impl FnOnce() -> u32) {
         let Some(t) = hb.threads.get(thread.index()) else {
             return;

@@ -10,7 +10,7 @@ use core::ops::{Deref, DerefMut};
 #[derive(Default)]
 pub(crate) struct HeldLocks {
     list: Vec<Held>,
-    /// Entries at the front that were removed.
+    /// The number of entries at the front of `list` that are removed but still take up space.
     gone: usize,
 }
 
@@ -20,14 +20,14 @@ impl HeldLocks {
         self.list.push(held);
     }
 
-    /// The index of a hold that passes the test.
+    /// The index of a held lock that satisfies `test`. The search proceeds from both ends of the list.
     #[inline]
     pub fn position(&self, test: impl Fn(&Held) -> bool) -> Option<usize> {
         let mut from_both_ends = (0..self.len().div_ceil(2)).flat_map(|n| [self.len() - 1 - n, n]);
         from_both_ends.find(|at| test(&self[*at]))
     }
 
-    /// Removes the last hold if it passes the test.
+    /// Removes the most recently acquired lock if it satisfies `test` and no removed entries remain at the front of the list.
     #[inline(always)]
     pub fn pop_if(&mut self, test: impl FnOnce(&Held) -> bool) -> Option<Held> {
         self.list.pop_if(|held| self.gone == 0 && test(held))

@@ -19,7 +19,7 @@ const LEAF_BITS: u8 = 5;
 /// Slots of the cache of intersections.
 const INTERSECTIONS: usize = 4096;
 
-/// The locks whose numbers lie in `first..first + (1 << bits)`.
+/// A trie node, which holds the locks of a set whose numbers lie in `first..first + (1 << bits)`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Node {
     first: u32,
@@ -50,12 +50,12 @@ impl Node {
     }
 }
 
-/// The bitmap of a leaf for this mode, and the lock's bit in it.
+/// The index of the leaf's bitmap for this lock mode, and the lock's bit in that bitmap.
 fn position(lock: u32, mode: LockMode) -> (usize, u32) {
     (usize::from(mode == LockMode::Read), 1 << (lock % (1 << LEAF_BITS)))
 }
 
-/// The nodes of all sets. A set is the number of its root.
+/// The shared trie nodes of all sets of locks. A set is identified by the number of its root node.
 pub(crate) struct LockTries {
     nodes: Vec<Node>,
     index: HashTable<u32>,
@@ -97,7 +97,7 @@ impl LockTries {
         node.covers(lock) && node.parts[map] & bit != 0
     }
 
-    /// The set in which the lock is held in this mode (`held`) or is not.
+    /// Returns `set` with the lock added in this mode if `held`, and removed otherwise.
     pub fn set(&mut self, set: u32, lock: u32, mode: LockMode, held: bool) -> u32 {
         let node = self.node(set);
         let (map, bit) = position(lock, mode);
@@ -202,12 +202,12 @@ impl LockTries {
         })
     }
 
-    /// An unknown number stands for the empty set.
+    /// The root node of a set. An unknown number stands for the empty set.
     fn node(&self, set: u32) -> Node {
         self.nodes.get(set as usize).copied().unwrap_or(self.nodes[0])
     }
 
-    /// The leaf that covers `lock`.
+    /// Interns the leaf with these bitmaps whose range contains `lock`, and returns its number.
     fn leaf(&mut self, lock: u32, parts: [u32; 2]) -> u32 {
         if parts == [0; 2] {
             return EMPTY;
@@ -215,7 +215,7 @@ impl LockTries {
         self.intern(lock, LEAF_BITS, parts, parts[0] != 0)
     }
 
-    /// The branch that covers `lock`, or its only half that is not empty.
+    /// Interns the branch with these halves whose range contains `lock`, and returns its number. If one half is empty, returns the other.
     fn branch(&mut self, lock: u32, bits: u8, parts: [u32; 2]) -> u32 {
         match parts {
             [EMPTY, half] | [half, EMPTY] => half,

@@ -1,35 +1,35 @@
 //! Keeps an access cheap when many threads have accessed its granule.
 //!
-//! A history set has an entry for each thread that is not ordered. Most of them are *peers*: all read, all are atomic, or all hold
-//! one lock. They are put at the end of the list, and an access that would be one of them is not compared with them. New peers are
-//! added without a look at the old ones, and when their number has doubled, those that others dominate are dropped.
+//! A granule's access history has an entry for each unordered thread. Most entries are *peers*, which cannot race with each other: all
+//! read, all are atomic, or all hold one lock. Peers are put at the end of the list, and an access that would be one of them is not
+//! compared with them. New peers are appended without any comparison. When their number has doubled, the dominated ones are dropped.
 
 use crate::history_set::Entry;
 use crate::lockset::{Lockset, Locksets};
 use alloc::vec::Vec;
 
-/// The entries before the peers, above which more of them become peers.
+/// The maximum number of history entries that are compared one by one. Above it, more become peers, a group that cannot race internally.
 pub(crate) const MAX_SINGLE: usize = 8;
 
-/// What peers have in common, so that no two of them are suspicious.
+/// The property that a group of history entries (peers) shares, and that rules out a race between any two of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
     Reads,
     Atomics,
-    /// Each one holds all these locks.
+    /// Every access in the group holds all of these locks.
     Holders(Lockset),
 }
 
-/// The mark of a list that has only peers.
+/// Marks a list of history entries that are all peers: they belong to one class, so no two of them can race.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Peers {
     pub class: Class,
-    /// How many may be added before the list is compared again.
+    /// The number of entries that can be appended before dominated ones are removed.
     pub room: u16,
 }
 
 impl Class {
-    /// Whether the entry can be a member.
+    /// Whether the history entry has the property of this class.
     #[inline(always)]
     pub fn admits(self, entry: &Entry, locksets: &mut Locksets) -> bool {
         match self {
@@ -39,7 +39,7 @@ impl Class {
         }
     }
 
-    /// The class of an access that has the most members among the entries, if it has any.
+    /// Of the classes to which `access` belongs, the one with the most members among `entries`. `None` if it belongs to no class.
     pub fn largest(access: &Entry, entries: &[Entry], locksets: &mut Locksets) -> Option<Class> {
         let mut common = access.context.lockset;
         for entry in entries {

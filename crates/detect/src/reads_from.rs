@@ -21,9 +21,9 @@ use crate::vector_clock::{Epoch, VectorClock};
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, ThreadId};
 
-/// The reader's innermost locks that can give an edge.
+/// The maximum number of the reader's held locks, innermost first, that are checked for a reads-from edge.
 const MAX_LOCKS: usize = 8;
-/// The pages in which an unlock is sought, unless it is certain to give a new edge.
+/// The number of pages of access contexts that are searched for the writer's unlock, unless it is certain to give a new edge.
 const NEAR_PAGES: usize = 2;
 
 /// The end of a critical section.
@@ -33,19 +33,19 @@ struct Unlock {
     mode: LockMode,
     /// The thread's epoch that ended here.
     epoch: Epoch,
-    /// The index of what the thread knew of other threads.
+    /// The index in `Unlocks::clocks` of the thread's vector clock at this unlock.
     clock: u32,
 }
 
-/// The critical sections that have written and ended in one block of contexts, in order.
+/// The unlocks, in order, of the critical sections that wrote to memory and ended within one block of a thread's access contexts.
 #[derive(Default)]
 pub(crate) struct Unlocks {
     list: Vec<Unlock>,
-    /// For each epoch, at most the number of unlocks before it. It is empty until the first unlock.
+    /// For each epoch of the block, a lower bound on the number of unlocks before it. Empty until the first unlock.
     before: Vec<u8>,
-    /// A bit for each of their locks, by its number modulo 64.
+    /// A filter with one bit for each lock in `list`, at the lock's number modulo 64.
     locks: u64,
-    /// The first `copies` are in use. The last of those was made at this `version` of the thread's clock.
+    /// Copies of the thread's clock. The first `copies` are in use, and the last of those was made at the clock's version `version`.
     clocks: Vec<VectorClock>,
     copies: usize,
     version: u32,
@@ -84,8 +84,8 @@ impl Unlocks {
         });
     }
 
-    /// The first unlock in or after `epoch` of a section that excludes `held`. The epoch is the one at `offset` in the block or an
-    /// earlier one.
+    /// Finds the first unlock in or after `epoch` that ends a critical section which excludes `held`, and returns its epoch and clock.
+    /// `epoch` is the epoch at `offset` in the block, or an earlier one.
     #[inline(always)]
     fn find(&self, held: &Held, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
         let lock = held.lock;
@@ -106,14 +106,14 @@ fn excludes(one: LockMode, other: LockMode) -> bool {
     one == LockMode::Write || other == LockMode::Write
 }
 
-/// What a read means for the order of the run.
+/// Whether a read under a lock is ordered after the critical section of another thread that wrote the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadEdge {
     /// The value does not come from another thread's section of a lock that the reader holds.
     None,
-    /// It does, and the reader was already ordered after that section.
+    /// The value comes from another thread's critical section of a lock that the reader holds, and the reader was already ordered after it.
     Known,
-    /// It does, and the reader's clock has advanced.
+    /// The value comes from another thread's critical section of a lock that the reader holds, and the reader's clock has advanced.
     New,
 }
 
@@ -123,7 +123,7 @@ impl HappensBefore {
         self.follows_reads = true;
     }
 
-    /// A write in this context is recorded.
+    /// Notes a write in this access context. If it was made under a lock, the end of that critical section will be recorded.
     #[inline(always)]
     pub fn wrote(&mut self, context: u32) {
         let writer = self.contexts.get(context);
@@ -190,7 +190,7 @@ impl HappensBefore {
         edge
     }
 
-    /// The thread's outermost hold of `lock` ends.
+    /// Handles the end of the thread's outermost hold of `lock`. If the critical section wrote, records the unlock and advances the epoch.
     #[inline(always)]
     pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
         let t = &mut self.threads[thread.index()];

@@ -1,7 +1,8 @@
 //! Detection in a single run, for a run that cannot be repeated: the last few accesses of every granule.
 //!
-//! It works as ThreadSanitizer does. A race is a conflicting pair that the full clock leaves unordered, and an access is forgotten
-//! when its granule has no slot left for it. That costs more time and memory than run 1, but names both accesses at once.
+//! This works as ThreadSanitizer does. A race is a conflicting pair that happens-before leaves unordered, and an access is forgotten when
+//! its granule (8-byte block) has no slot left for it. That costs more time and memory than the first of the usual two detection runs, but
+//! names both accesses at once.
 
 use crate::happens_before::HappensBefore;
 use crate::statements::AccessFlags;
@@ -15,23 +16,23 @@ use rustc_hash::FxBuildHasher;
 const SLOTS: usize = 4;
 const PAGE: u64 = 4096;
 const GRANULES: usize = PAGE as usize / 8;
-/// The most pages of the program's memory that have a history. Each takes eight times its size.
+/// The maximum number of the program's memory pages that have an access history. Each history takes eight times the size of its page.
 const MAX_PAGES: usize = 1 << 16;
-/// Pages that are found without hashing.
+/// The size of the cache of recently used pages, which are found without hashing.
 const CACHED_PAGES: usize = 256;
 
 /// One access to some bytes of a granule.
 #[derive(Clone, Copy, Debug)]
 pub struct RecentAccess {
-    /// Who made it.
+    /// The thread that made the access.
     pub thread: ThreadId,
-    /// The thread's full epoch.
+    /// The thread's epoch at the access, in the full happens-before clock.
     pub epoch: Epoch,
-    /// The caller's number for its statement and stack.
+    /// The caller's identifier for the statement and call stack of the access.
     pub witness: u32,
-    /// The bytes; none in an empty slot.
+    /// A bit mask of the accessed bytes of the granule; 0 in an empty slot.
     pub mask: u8,
-    /// What it does.
+    /// The kind of the access, such as whether it writes and whether it is atomic.
     pub flags: AccessFlags,
 }
 
@@ -56,7 +57,7 @@ impl RecentAccess {
     }
 }
 
-/// See the module.
+/// The last few accesses of every granule (8-byte block), used to detect races in a single run as ThreadSanitizer does.
 pub struct RecentAccesses {
     pages: Vec<Box<[[RecentAccess; SLOTS]]>>,
     /// Indices of `pages`, by the number of the page.
@@ -108,8 +109,8 @@ impl RecentAccesses {
         self.pages.len() - 1
     }
 
-    /// Checks and keeps an access to a granule. `witness` is asked for its number only if that is needed. `race` gets each
-    /// earlier access that it races with, and the new one.
+    /// Checks an access to a granule for races, and records it. `witness` is called for the access's identifier only if that is needed.
+    /// `race` is called with each earlier access that races with the new one, and with the new one.
     #[inline(always)]
     pub fn access(
         &mut self,
@@ -149,7 +150,7 @@ impl RecentAccesses {
         slots[at] = new;
     }
 
-    /// These bytes belong to another object from now on.
+    /// Forgets the accesses to these bytes, because they now belong to another object.
     pub fn forget(&mut self, start: u64, len: u64) {
         let end = start.saturating_add(len);
         let pages = start / PAGE..end.div_ceil(PAGE);

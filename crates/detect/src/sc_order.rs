@@ -15,10 +15,10 @@ use crate::vector_clock::{Epoch, VectorClock};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
-/// A set of operations of the current window.
+/// A bit set of sequentially consistent (SC) operations in the current window: the latest operations, whose order is still open.
 pub(crate) type Nodes = u64;
 
-/// A set of operations, which is empty once its window has closed.
+/// A stored set of sequentially consistent operations. It reads as empty once the window that contains them has closed.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Kept {
     window: u64,
@@ -28,11 +28,11 @@ pub(crate) struct Kept {
 struct Node {
     thread: ThreadId,
     epoch: Epoch,
-    /// None for a fence.
+    /// The address that the operation accesses, or `None` for a fence.
     address: Option<u64>,
-    /// The first epoch in which its thread can have released at another location.
+    /// The first epoch in which the operation's thread can have made a release at another location.
     left_in: Epoch,
-    /// The operations that must precede it.
+    /// The operations that must precede this one in the total order.
     after: Nodes,
 }
 
@@ -40,40 +40,40 @@ struct Node {
 #[derive(Clone, Copy)]
 struct Streak {
     address: u64,
-    /// The operations that precede each SC access among them.
+    /// The operations that precede every sequentially consistent access of this streak.
     earlier: Kept,
     members: Kept,
 }
 
 #[derive(Default)]
 pub(crate) struct ScOrder {
-    /// The number of operations in closed windows. It names the current one.
+    /// The number of sequentially consistent operations in closed windows. It also identifies the current window.
     closed: u64,
     nodes: Vec<Node>,
-    /// By thread.
+    /// For each thread, its latest series of accesses to a single location.
     streaks: Vec<Option<Streak>>,
-    /// The fences among them, with their clocks.
+    /// The fences among the operations of the current window, with their vector clocks.
     fences: Vec<(Nodes, VectorClock)>,
-    /// A later fence that an access of this thread and epoch happens before must follow these operations.
+    /// Constraints on future fences: if an access of this thread and epoch happens before a fence, the fence must follow these operations.
     owed: Vec<(ThreadId, Epoch, Nodes)>,
     /// An operation of this window precedes one that was executed earlier.
     is_inverted: bool,
-    /// The end of the last closed window that was so.
+    /// The position of the last operation of the latest closed window whose order differed from the order of execution.
     inverted_until: u64,
 }
 
 impl ScOrder {
-    /// The number of operations in closed windows. Their places are those up to it.
+    /// The number of operations in closed windows. Their positions in the order of execution range from 1 to this number.
     pub fn closed(&self) -> u64 {
         self.closed
     }
 
-    /// The last place that may precede the operation at this place, which is in a closed window.
+    /// The last position in execution order whose operation may precede the operation at `place`, which is in a closed window.
     pub fn latest_before(&self, place: u64) -> u64 {
         if place == 0 { 0 } else { place.max(self.inverted_until) }
     }
 
-    /// All operations so far precede all later ones.
+    /// Closes the current window, so that all sequentially consistent operations so far precede all later ones.
     pub fn close(&mut self) {
         self.closed += self.nodes.len() as u64;
         if core::mem::take(&mut self.is_inverted) {
@@ -121,7 +121,8 @@ impl ScOrder {
         (*self.streaks.get(thread.index())?).filter(|streak| streak.address == address)
     }
 
-    /// The operations that happens-before puts before the thread's next access, if that is SC. It has not acquired yet.
+    /// The operations that happens-before orders before the thread's next access, if that is sequentially consistent. `clock` is the
+    /// thread's clock before the access acquires.
     pub fn before_access(&self, thread: ThreadId, clock: &VectorClock, address: u64) -> Nodes {
         let of_others = match self.streak(thread, address) {
             Some(streak) => self.get(streak.earlier),
@@ -130,7 +131,7 @@ impl ScOrder {
         of_others | self.nodes_where(|node| node.thread == thread) | self.fences_before(clock)
     }
 
-    /// The thread begins an access, and has not acquired yet.
+    /// Notes that the thread begins an access to `address`. `clock` is the thread's clock before the access acquires.
     pub fn begin_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64) {
         if self.streak(thread, address).is_none() {
             let (mut earlier, members) = (Kept::default(), Kept::default());
@@ -144,7 +145,7 @@ impl ScOrder {
         }
     }
 
-    /// The thread's current access releases this epoch.
+    /// Notes that the thread's current access, to `address`, releases this epoch.
     pub fn releases(&mut self, (thread, epoch): (ThreadId, Epoch), address: u64) {
         let members = self
             .streak(thread, address)
@@ -159,14 +160,14 @@ impl ScOrder {
         }
     }
 
-    /// The thread makes a fence, or uses a lock or a similar object.
+    /// Ends the thread's series of accesses to one location, because it makes a fence, or uses a lock or a similar object.
     pub fn end_streak(&mut self, thread: ThreadId) {
         if let Some(streak) = self.streaks.get_mut(thread.index()) {
             *streak = None;
         }
     }
 
-    /// The fences that happen before a clock.
+    /// The fences of the current window that happen before the event with this vector clock.
     pub fn fences_before(&self, clock: &VectorClock) -> Nodes {
         self.fences_where(|fence, _| clock.get(fence.thread) >= fence.epoch)
     }
@@ -194,7 +195,7 @@ impl ScOrder {
         all
     }
 
-    /// Adds an access that follows `earlier`, and has acquired. Returns it, and its place.
+    /// Adds a sequentially consistent access that must follow `earlier` and has already acquired. Returns its bit and its position.
     pub fn add_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64, earlier: Nodes) -> (Nodes, u64) {
         let here = self.nodes_where(|node| node.address == Some(address) && clock.get(node.thread) >= node.epoch);
         let earlier = earlier | here | self.before_access(thread, clock, address);
@@ -218,7 +219,7 @@ impl ScOrder {
         (bit, self.closed + self.nodes.len() as u64)
     }
 
-    /// Adds a fence, and returns its place.
+    /// Adds a sequentially consistent fence, and returns its position in the order of execution.
     pub fn add_fence(&mut self, thread: ThreadId, clock: &VectorClock) -> u64 {
         self.reserve();
         let owed = self.owed.iter().filter(|(of, epoch, _)| clock.get(*of) >= *epoch);
@@ -228,7 +229,7 @@ impl ScOrder {
         place
     }
 
-    /// The future fences that this access happens before must follow these operations.
+    /// Records that every future fence which the access of this thread and epoch happens before must follow `nodes`.
     pub fn owe(&mut self, (thread, epoch): (ThreadId, Epoch), nodes: Nodes) {
         let known = self.owed.iter().filter(|owed| owed.0 == thread && owed.1 <= epoch);
         let new = nodes & !known.fold(0, |all, owed| all | owed.2);
@@ -237,7 +238,7 @@ impl ScOrder {
         }
     }
 
-    /// The operations `first` must precede the operations `then`.
+    /// Adds the constraint that the operations `first` precede the operations `then`.
     pub fn order(&mut self, first: Nodes, then: Nodes) {
         let first = self.closure(first);
         for (at, node) in self.nodes.iter_mut().enumerate() {

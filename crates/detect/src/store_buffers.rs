@@ -7,7 +7,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
-/// Stores that a buffer holds.
+/// The maximum number of stores in one thread's store buffer.
 const CAPACITY: usize = 32;
 
 /// A store: its thread, and its number among that thread's stores, from 1.
@@ -15,9 +15,9 @@ pub(crate) type StoreId = (ThreadId, u64);
 
 #[derive(Clone, Default)]
 struct Buffer {
-    /// The number of the last store that is in memory.
+    /// The number of the thread's last store that has left the buffer and reached memory.
     drained: u64,
-    /// For each later one, the store that it overwrites.
+    /// For each store that is still buffered, oldest first, the store that it overwrites.
     overwritten: VecDeque<Option<StoreId>>,
 }
 

@@ -21,36 +21,37 @@ use deadheat_model::{MemoryOrder, ThreadId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// Stores that are kept of a location.
+/// The maximum number of stores in the history of one location.
 const STORES: usize = 16;
-/// SC fences that are kept.
+/// The maximum number of sequentially consistent fences that are remembered.
 const FENCES: usize = 64;
 /// A store is visible to all threads after this many nanoseconds.
 const VISIBLE_AFTER: u64 = 1_000_000;
 
 #[derive(Default)]
 struct Store {
-    /// Its writer and its readers, each with the first epoch in which it knew the store.
+    /// The threads that wrote and read this store, writer first, each with the first epoch in which it knew the store.
     known_to: Vec<(ThreadId, Epoch)>,
-    /// Its place in the order of execution of SC operations, or that of its first SC read.
+    /// The position of the store, or else of its first sequentially consistent (SC) read, in the execution order of SC operations.
     sc_place: Option<u64>,
-    /// The SC operations that the store, and its reads, put before all that is later by coherence.
+    /// The sequentially consistent operations that the store (index 0) and its reads (index 1) order before all that is later by coherence.
     precede: [Kept; 2],
-    /// The store itself, if it is SC.
+    /// A set that holds only this store if it is sequentially consistent, and is empty otherwise.
     sc: Kept,
-    /// None for the value that was there before the first atomic store.
+    /// The store's identity in the store buffers. `None` for the value that was there before the first atomic store.
     id: Option<StoreId>,
     made_at: u64,
     label: u32,
-    /// Nothing comes between a read-modify-write and the store that it has read.
+    /// The store is part of a read-modify-write, so no store may be inserted between it and the store that it has read.
     is_update: bool,
-    /// Its value and release clock, from the moment that it is overwritten.
+    /// The stored value. It and the release clock in `release` are filled in when the store is overwritten.
     value: u64,
     release: Release,
 }
 
 impl Store {
-    /// The operations that must follow an SC access that is earlier by coherence, and those that must follow a fence before one.
+    /// Two sets of sequentially consistent (SC) operations: those that must follow an SC access which precedes this store by coherence, and
+    /// those that must follow an SC fence before an access which precedes this store.
     fn followers(&self, order: &ScOrder) -> (Nodes, Nodes) {
         let of_access = order.get(self.sc) | order.fences_after(self.known_to.get(..1).unwrap_or_default());
         (of_access, of_access | order.fences_after(&self.known_to))
@@ -63,9 +64,9 @@ impl Store {
 
 struct Location {
     size: u32,
-    /// Oldest first; never empty.
+    /// The location's recent stores, oldest first. Never empty.
     stores: VecDeque<Store>,
-    /// The one thread that has used it, as long as that has never loaded it.
+    /// The only thread that has used the location, as long as that thread has never loaded from it.
     scratch_of: Option<ThreadId>,
 }
 
@@ -73,17 +74,18 @@ struct Fence {
     thread: ThreadId,
     epoch: Epoch,
     place: u64,
-    /// What happens before it or an earlier SC fence.
+    /// The vector clock of everything that happens before this fence or an earlier sequentially consistent fence.
     covered: VectorClock,
 }
 
 #[derive(Default)]
 pub(crate) struct Histories {
     locations: HashMap<u64, Location, FxBuildHasher>,
-    /// The keys of `locations`, for ranges.
+    /// The keys of `locations` in sorted order, for range queries.
     addresses: BTreeSet<u64>,
     fences: VecDeque<Fence>,
-    /// Each thread's last write with release order, by address: its size and its clocks. The thread's later writes there give them too.
+    /// The heads of release sequences: the size and clocks of each thread's last release write to each address. The thread's later writes
+    /// to that address release these clocks too.
     heads: BTreeMap<(u64, ThreadId), (u32, Clocks)>,
     pub order: ScOrder,
     pub buffers: StoreBuffers,
@@ -93,26 +95,26 @@ pub(crate) struct Histories {
     pub chosen: usize,
 }
 
-/// How many stores a load may miss.
+/// How many of the newest stores to a location a load may miss by reading an older value, under each memory model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Missable {
-    /// By the rules of the language.
+    /// The number of stores that the C11 memory model allows the load to miss.
     pub c11: usize,
-    /// On x86-64; at most as many.
+    /// The number of stores that the load may miss on x86-64 (TSO). Never more than `c11`.
     pub tso: usize,
 }
 
 /// What a stale load reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Older {
-    /// The value.
+    /// The stale value that the load reads.
     pub value: u64,
-    /// The label of the first store that it misses.
+    /// The label of the oldest store that the load misses.
     pub missed: u32,
 }
 
 impl Histories {
-    /// The history of a location. That of any other that overlaps it is dropped.
+    /// The store history of the accessed location, created if needed. The histories of other locations that overlap it are dropped.
     fn location(&mut self, thread: ThreadId, event: &AtomicEvent) -> &mut Location {
         if self
             .locations
@@ -152,8 +154,8 @@ impl Histories {
         }
     }
 
-    /// The place up to which the operations of closed windows precede an access, and the last fence among those. If that
-    /// fence was dropped, a later one stands for it.
+    /// Returns the position up to which the sequentially consistent operations of closed windows precede an access, and the last fence
+    /// among those operations. If that fence is no longer remembered, a later one stands for it.
     fn closed_before(&self, clock: &VectorClock, is_sc: bool) -> (u64, Option<&Fence>) {
         let oldest = self.fences.front().filter(|_| self.fences.len() == FENCES);
         let own = self
@@ -172,8 +174,8 @@ impl Histories {
         (place, last.or(oldest.filter(|_| place > 0)))
     }
 
-    /// Notes an access that comes `age` stores before the newest one, in the order of SC operations. Returns the operations
-    /// that it puts before what is later by coherence, itself if it is SC, and its place.
+    /// Adds the constraints that an access `age` stores before the newest one puts on the order of sequentially consistent (SC) operations.
+    /// Returns the operations that it orders before all that is later by coherence, and, if the access is SC, its bit and its position.
     fn order_access(
         &mut self,
         (thread, clock): (ThreadId, &VectorClock),
@@ -219,7 +221,7 @@ impl Histories {
         newest.is_some_and(|newest| self.buffers.holds(newest) && self.buffers.can_overtake(newest, thread, earlier))
     }
 
-    /// Adds a store that overtakes `age` others.
+    /// Inserts a store into the location's modification order, before the `age` newest stores.
     fn insert(&mut self, address: u64, age: usize, mut store: Store, (precede, own): (Nodes, Nodes)) {
         let Some(Location { stores, .. }) = self.locations.get_mut(&address) else {
             return;
@@ -299,7 +301,7 @@ impl HappensBefore {
         Some(older)
     }
 
-    /// How many stores this store or read-modify-write may overtake.
+    /// How many of the newest stores this store or read-modify-write may overtake, that is, precede in modification order.
     pub fn overtakable(&mut self, thread: ThreadId, store: &AtomicEvent) -> Missable {
         let missable = self.missable(thread, store);
         let of_store = |histories: &Histories| {
@@ -310,9 +312,9 @@ impl HappensBefore {
         self.histories.as_ref().and_then(of_store).unwrap_or_default()
     }
 
-    /// The next operation, which is this store, overtakes `age` stores, at most as many as it may. Returns the label of the oldest, or
-    /// `None` if that is a read-modify-write. The caller keeps the newest value in memory, and tells that of this store with
-    /// [`HappensBefore::overtaken_with`].
+    /// Makes the next operation, which is this store, precede the `age` newest stores in modification order. `age` must be within the
+    /// allowed number. Returns the label of the oldest overtaken store, or `None` if that is a read-modify-write. The caller keeps the
+    /// newest value in memory, and reports the value of this store with [`HappensBefore::overtaken_with`].
     pub fn overtake(&mut self, store: &AtomicEvent, age: usize) -> Option<u32> {
         let histories = self.histories.as_mut()?;
         let oldest = histories
@@ -326,7 +328,7 @@ impl HappensBefore {
         Some(label)
     }
 
-    /// The store that has just overtaken `age` others wrote this value.
+    /// Records the value of the store that has just been inserted before the `age` newest stores of this address.
     pub fn overtaken_with(&mut self, address: u64, age: usize, value: u64) {
         let location = self.histories.as_mut().and_then(|h| h.locations.get_mut(&address));
         if let Some(store) = location.and_then(|location| location.stores.iter_mut().nth_back(age)) {
@@ -334,7 +336,7 @@ impl HappensBefore {
         }
     }
 
-    /// Notes a store that overtakes others. It leaves the release clock of its location alone.
+    /// Records a store that is inserted before newer ones in modification order. The release clock of its location does not change.
     pub(crate) fn note_overtaking_write(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let (epoch, continued) = (self.full_epoch(thread), self.continued_release(thread, event));
         let mut release = self.older_release(event).filter(|_| event.reads()).unwrap_or_default();
@@ -367,8 +369,8 @@ impl HappensBefore {
         histories.insert(event.address, age, store, (precede, own));
     }
 
-    /// What a write without release order gives, if it continues a release sequence of its thread. A write with that order is noted
-    /// as the head of one.
+    /// The clocks that a write without release ordering releases, if it continues a release sequence of its thread. A write with release
+    /// ordering is recorded as the head of a release sequence, and the result is `None`.
     pub(crate) fn continued_release(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Release> {
         let (heads, writer) = (&mut self.histories.as_mut()?.heads, &self.threads[thread.index()]);
         if event.order.releases() {
@@ -396,7 +398,7 @@ impl HappensBefore {
         location.is_none_or(|location| location.scratch_of == Some(thread))
     }
 
-    /// All stores so far are visible to all threads.
+    /// Makes all stores so far visible to all threads, so that no later load can miss them.
     pub fn publish_all(&mut self) {
         if let Some(histories) = &mut self.histories {
             histories.locations.clear();
@@ -405,12 +407,12 @@ impl HappensBefore {
         }
     }
 
-    /// All SC operations so far precede all later ones, as they do around a fence in the kernel.
+    /// Orders all sequentially consistent operations so far before all later ones, as a fence in the kernel does.
     pub fn order_in_time(&mut self) {
         self.histories.iter_mut().for_each(|histories| histories.order.close());
     }
 
-    /// The thread executes a locked instruction or a system call.
+    /// Empties the thread's store buffer, because the thread executes a locked instruction or a system call.
     #[inline]
     pub(crate) fn drain_stores(&mut self, thread: ThreadId) {
         if let Some(histories) = &mut self.histories {
@@ -431,7 +433,7 @@ impl HappensBefore {
         Some(store.release.clone())
     }
 
-    /// Notes a read, after it has acquired.
+    /// Records an atomic read in the store history. Call this after any acquire of the read has updated the thread's clock.
     pub(crate) fn note_read(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let epoch = self.full_epoch(thread);
         let Some(histories) = &mut self.histories else { return };

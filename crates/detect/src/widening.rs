@@ -1,9 +1,9 @@
-//! Bounds the history set of a granule in run 1 by merging its entries.
+//! Bounds the access history of a granule (8-byte block) in the first detection run by merging its entries.
 //!
-//! No entry dominates another when a granule is accessed under ever new locks, or when thousands of threads
-//! access it unordered, so each access would cost as much as all before. A merged entry has the common locks and the
-//! latest epoch of its parts. One that stands for several threads is ordered before nothing. Whatever is suspicious
-//! with a part is suspicious with the merged entry: more granules may be flagged, never fewer, and run 2 decides.
+//! No entry dominates another when a granule is accessed under ever new locks, or when thousands of threads access it unordered, so each
+//! access would cost as much as all before. A merged entry has the common locks and the latest epoch of its parts. One that stands for
+//! several threads is ordered before nothing. An access that may race with a part may also race with the merged entry: more granules may be
+//! flagged, never fewer, and the second detection run decides.
 
 use crate::context::Context;
 use crate::happens_before::HappensBefore;
@@ -11,14 +11,14 @@ use crate::history_set::Entry;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
-/// Entries of the accessing thread that are kept apart, and entries of one kind that are ordered before its access.
+/// History entries are merged above this number: those of the accessing thread, and those of one kind that are ordered before its access.
 pub(crate) const MAX_OWN: usize = 16;
-/// Entries of all threads that are kept apart.
+/// The maximum number of history entries of all threads in a granule. Above it, they are merged.
 const MAX_ALL: usize = 256;
-/// The thread of an entry that stands for several.
+/// The placeholder thread id of a merged history entry that stands for several threads.
 const SEVERAL: ThreadId = ThreadId(u32::MAX - 1);
 
-/// Whether an access writes, and whether it is atomic. Entries of different kinds are not merged.
+/// The kinds of accesses, as (writes, is atomic). History entries of different kinds are not merged.
 const KINDS: [(bool, bool); 4] = [(false, false), (false, true), (true, false), (true, true)];
 
 /// Merges entries if there are too many; returns whether it did. The access is made in the context `me`.
@@ -48,7 +48,7 @@ pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Contex
     true
 }
 
-/// Where many entries of one kind are ordered before the present access, they become one at the moment of that access.
+/// If many history entries of one kind are ordered before the current access, merges them into one with that access's thread and epoch.
 fn merge_earlier(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Context) -> bool {
     let count = entries.len();
     for (write, atomic) in KINDS {

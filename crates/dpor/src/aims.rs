@@ -1,4 +1,4 @@
-//! Runs for a search that cannot finish: each lets one access see one intermediate value of another thread.
+//! Proposes targeted runs for a search that cannot finish: each lets one access see one intermediate value of another thread.
 //!
 //! Such a run takes three preemptions, so the search itself comes to it late. A value is *intermediate* if its writer replaces it before
 //! another thread has accessed the location, as with a hazard pointer or a busy state.
@@ -7,14 +7,15 @@ use deadheat_model::ThreadId;
 use deadheat_model::execution::{Action, Aim, Log, Operation};
 use std::collections::BTreeMap;
 
-/// The most aims of one log.
+/// The maximum number of targeted runs (aims) that are derived from the log of one run.
 const MAX_AIMS: usize = 256;
 
-/// The aims that a log suggests, each with whether its access is a load. A compare-exchange matters more, since it acts on the value.
+/// The targeted runs that a log suggests, each of which lets an access see an intermediate value of another thread. The flag is false for a
+/// compare-exchange, which matters more than a load, since it acts on the value.
 pub fn of(log: &Log) -> Vec<(bool, Aim)> {
     #[derive(Default)]
     struct Location {
-        /// The last write, if no other thread has come since.
+        /// The thread and event key of the last write, if no other thread has accessed the location since.
         unseen: Option<(ThreadId, u32)>,
         intermediate: Vec<(ThreadId, u32)>,
         reads: Vec<(ThreadId, u32, bool)>,

@@ -1,4 +1,4 @@
-//! Whether a memory model allows a graph.
+//! Checks whether a memory model allows an execution graph.
 //!
 //! `c11` is RC11 (Lahav and others, PLDI 2017). `tso` also
 //! demands the axiom of x86-TSO. A sequentially consistent graph needs neither check, and most graphs are.
@@ -11,7 +11,7 @@ use deadheat_model::execution::Operation;
 use deadheat_model::weak::MemoryModel;
 use rustc_hash::FxHashMap;
 
-/// For each node, how many nodes of each thread happen before it or are it.
+/// A vector clock for each node of an execution graph: how many nodes of each thread happen before the node, counting the node itself.
 pub struct Clocks {
     width: usize,
     entries: Vec<u32>,
@@ -39,7 +39,7 @@ impl Clocks {
         &mut self.entries[row as usize * self.width..][..self.width]
     }
 
-    /// Happens-before. `order` must respect the causes of each node.
+    /// Computes the happens-before clocks of all nodes. `order` must list each node after the nodes that it depends on.
     pub fn of(index: &Index<'_>, order: &[Id]) -> Clocks {
         let (graph, width) = (index.graph, index.threads.len());
         let (mut clocks, mut released) = (Clocks::new(order.len(), width), Clocks::new(order.len(), width));
@@ -100,7 +100,7 @@ impl Clocks {
     }
 }
 
-/// Adds to `work` the visits of nodes that exceed a few passes over the graph.
+/// Whether the memory model allows the graph. Adds to `work` the node visits that exceed a few passes over the graph.
 pub fn is_consistent(graph: &Graph, model: MemoryModel, work: &mut u64) -> bool {
     let index = Index::of(graph);
     if !is_atomic(&index) {
@@ -118,7 +118,7 @@ pub fn is_consistent(graph: &Graph, model: MemoryModel, work: &mut u64) -> bool 
         && (model != MemoryModel::Tso || is_tso(&index))
 }
 
-/// No write comes between a read-modify-write and its source.
+/// Checks atomicity: no write comes between a read-modify-write and the write that it reads from.
 fn is_atomic(index: &Index<'_>) -> bool {
     let follows = |id: Id, before: Option<Id>| {
         let read = index.previous[id as usize].and_then(|read| index.graph[read].read());
@@ -128,7 +128,7 @@ fn is_atomic(index: &Index<'_>) -> bool {
     (index.writes.iter()).all(|writes| (0..writes.len()).all(|at| follows(writes[at], before(writes, at))))
 }
 
-/// No access happens before one that is earlier by coherence.
+/// Checks coherence: no access happens before one that is earlier in coherence order.
 fn is_coherent(index: &Index<'_>, clocks: &Clocks) -> bool {
     index.writes.iter().zip(index.reads.iter()).all(|(writes, reads)| {
         let mut accesses: Vec<Id> = writes.iter().chain(reads).copied().collect();
@@ -144,7 +144,7 @@ fn is_coherent(index: &Index<'_>, clocks: &Clocks) -> bool {
     })
 }
 
-/// The relation `psc` of RC11 has no cycle, so the `seq_cst` operations have a total order.
+/// Whether the relation `psc` of RC11 has no cycle, so that the `seq_cst` operations have a total order.
 fn has_total_order(index: &Index<'_>, clocks: &Clocks, work: &mut u64) -> bool {
     let graph = index.graph;
     let nodes = Vec::from_iter(graph.ids().filter(|id| graph[*id].order() == SequentiallyConsistent));
@@ -203,7 +203,7 @@ fn has_total_order(index: &Index<'_>, clocks: &Clocks, work: &mut u64) -> bool {
     )
 }
 
-/// Only a load may pass a store of its thread, and all threads see the same order of stores.
+/// Whether x86-TSO allows the graph: only a load may pass a store of its thread, and all threads see the same order of stores.
 fn is_tso(index: &Index<'_>) -> bool {
     let (graph, mut edges) = (index.graph, Vec::new());
     for nodes in index.threads.iter() {

@@ -24,13 +24,13 @@ pub(super) fn is_packager(command: &[OsString]) -> bool {
     name.is_some_and(|name| TOOLS.contains(&name.split(|c: char| c.is_ascii_digit()).next().unwrap_or(name)))
 }
 
-/// Whether it is one of the procedural macros that cargo builds for itself, whose names end in a hash.
+/// Whether a library is one of the procedural macros that cargo builds for its own use. Their file names end in a hash.
 fn is_macro(name: &str) -> bool {
     let hash = name.trim_end_matches(".so").rsplit('-').next().unwrap_or_default();
     hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// What a successful build has made, if that is libraries only.
+/// The summary lines for a successful build that name the shared libraries that it linked, or `None` if it linked none.
 pub(super) fn summary(entries: &[Entry]) -> Option<Vec<String>> {
     let linked = entries
         .iter()

@@ -1,14 +1,14 @@
-//! The model of prebuilt, statically linked test frameworks.
+//! Models the synchronisation in prebuilt, statically linked test frameworks, which are not instrumented.
 //!
-//! They order threads by mutexes, which the runtime intercepts, and by reference counts, which are locked instructions.
-//! They have no hand-written release or acquire that a plain `mov` could hide. So only their locked instructions count as
-//! unseen code, and an assertion orders nothing.
+//! These frameworks order threads by mutexes, which the runtime intercepts, and by reference counts, which are locked instructions. They
+//! have no hand-written release or acquire that a plain `mov` could hide. So only their locked instructions count as uninstrumented code
+//! that may synchronise, and an assertion does not order threads.
 
 use deadheat_campaign::program::hidden_barriers;
 use std::ops::Range;
 use std::path::Path;
 
-/// The start of an archive's name, and the mangled namespace of its code.
+/// For each known test framework, the prefix of its archive's file name and the mangled namespace of its code.
 const FRAMEWORKS: [(&str, &str); 5] = [
     ("libgtest", "7testing"),
     ("libgmock", "7testing"),
@@ -16,7 +16,7 @@ const FRAMEWORKS: [(&str, &str); 5] = [
     ("libboost_unit_test_framework", "5boost"),
     ("libboost_test_exec_monitor", "5boost"),
 ];
-/// What may follow that start. `d` marks a debug build.
+/// The suffixes that may follow a framework's prefix in an archive's name. A further `d` marks a debug build.
 const ENDINGS: [&str; 5] = ["", "_main", "Main", "WithMain", "-mt"];
 
 /// A test framework.
@@ -44,10 +44,10 @@ impl Framework {
         symbol.contains(self.namespace)
     }
 
-    /// The unseen code of a section of the framework.
+    /// The byte ranges in a code section of the framework that count as uninstrumented synchronisation: its locked instructions.
     ///
-    /// `is_shared` says that the section is a template instance which the program may use too. That of `std::shared_ptr`
-    /// skips its locked instruction for the last owner, so it counts as a whole.
+    /// `is_shared` says that the section is a template instance which the program may use too. An instance of `std::shared_ptr` skips its
+    /// locked instruction for the last owner, so a shared section with such an instruction counts as a whole.
     pub fn unseen_ranges(self, code: &[u8], is_shared: bool) -> Vec<Range<usize>> {
         let barriers: Vec<Range<usize>> = hidden_barriers::offsets(code).map(|at| at..at + 1).collect();
         match is_shared && !barriers.is_empty() {

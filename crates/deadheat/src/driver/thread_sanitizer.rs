@@ -1,4 +1,4 @@
-//! A command line that was written for ThreadSanitizer.
+//! Adapts a compiler command line that was written for ThreadSanitizer.
 //!
 //! The compiler's driver must not see `-fsanitize=thread`, or it would link that runtime. The compiler proper gets the
 //! option, so that it defines its macros and evaluates exemptions; the pass then keeps its instrumentation from running.
@@ -44,7 +44,7 @@ pub fn remove(line: &mut CommandLine) -> Vec<String> {
     removed
 }
 
-/// The options for clang about `-fsanitize=thread` and exemptions. `instruments`: this command instruments code.
+/// The clang options that handle `-fsanitize=thread` and exemptions from checking. `instruments` says that this command instruments code.
 pub fn compiler_options(line: &CommandLine, instruments: bool) -> Vec<OsString> {
     let has_thread = sanitizers::has_thread(line);
     if line.frontend.is_gcc() {
@@ -76,7 +76,7 @@ pub fn compiler_options(line: &CommandLine, instruments: bool) -> Vec<OsString> 
     words.map(OsString::from).collect()
 }
 
-/// What lets a shared library call ThreadSanitizer's interface, which the executable defines, although the command line
+/// The linker option that lets a shared library call ThreadSanitizer's interface, which the executable defines, although the command line
 /// forbids undefined symbols. Such a link works with gcc, which adds `libtsan.so`.
 pub fn library_option(line: &CommandLine) -> Option<OsString> {
     let forbids = line.last_value("-z") == Some("defs".as_ref())

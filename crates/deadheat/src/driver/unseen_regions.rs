@@ -1,4 +1,4 @@
-//! Where the uninstrumented code of a link's inputs lies in its output.
+//! Finds the addresses in a linked file at which the uninstrumented code of the linker's inputs was placed.
 
 use super::link_map::{self, InputSection};
 use super::unseen_code::{self, Unseen};
@@ -11,7 +11,7 @@ use std::ops::Range;
 pub struct Code<'a>(Vec<(u64, &'a [u8])>);
 
 impl<'a> Code<'a> {
-    /// Reads them from the file's bytes.
+    /// Reads the executable sections from the bytes of a linked file.
     pub fn of(file: &'a [u8]) -> Option<Code<'a>> {
         let object = object::File::parse(file).ok()?;
         let code = object.sections().filter(|s| s.kind() == SectionKind::Text);
@@ -19,7 +19,7 @@ impl<'a> Code<'a> {
         sections.map(Code)
     }
 
-    /// Whether the sections of both have the same addresses and sizes.
+    /// Whether the executable sections of `self` and `other` have the same addresses and sizes.
     pub fn has_layout_of(&self, other: &Code<'_>) -> bool {
         let extent = |(address, bytes): &(u64, &[u8])| (*address, bytes.len());
         self.0.iter().map(extent).eq(other.0.iter().map(extent))
@@ -33,7 +33,7 @@ impl<'a> Code<'a> {
     }
 }
 
-/// One region for each input file that has unseen code in the output, or `None` if the map does not say where that is.
+/// One region for each input file with uninstrumented code in the output, or `None` if the link map does not say where that code is.
 pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Region>> {
     // A map in an unknown format must not be taken for one in which all the code was discarded.
     link_map::find(map, ".text").find(|(section, _)| section.name.starts_with(".text"))?;
@@ -84,7 +84,7 @@ pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Regi
     regions.map(region).collect()
 }
 
-/// Whether a file in a map can be the wanted one: a member only of an archive with the same name.
+/// Whether a file in the link map can be the wanted file. An archive member only matches a member of an archive with the same name.
 fn is_same_container(in_map: &str, wanted: &str) -> bool {
     let archive = |file: &str| {
         let archive = file.strip_suffix(')')?.rsplit_once('(')?.0;

@@ -1,7 +1,7 @@
-//! Makes the copy of a private build, and keeps it up to date.
+//! Copies the project for a private build (one that leaves the user's files unchanged), and keeps that copy up to date.
 //!
-//! A record says what was copied, and what the build has made of it. Whenever the copy is not as recorded, or a change of the
-//! user's meets an output of the build, the copy is made again. So no write ever follows a link that the build has made.
+//! A record lists the copied files, and which of them the build has replaced or removed. If the copy differs from the record, or a change
+//! by the user collides with a build output, the copy is made from scratch. So no write ever follows a link that the build has made.
 
 use super::below;
 use super::listing::{Entry, Listing};
@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 
 const RECORD: &str = "copied";
 
-/// What an update did to the copy.
+/// How much an update changed the copy of the project, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
     /// Nothing has changed.
@@ -39,11 +39,11 @@ struct Record {
 
 #[derive(Serialize, Deserialize)]
 struct Copied {
-    /// A hash of the entry from which it was made.
+    /// A hash of the listing entry from which this copy was made.
     original: u64,
-    /// The [`state`] of the copy.
+    /// The file type and modification time of the copy, as [`state`] returns them.
     copy: Option<(u32, i64, i64)>,
-    /// The build has replaced or removed it.
+    /// The build has replaced or removed the copied file.
     is_output: bool,
 }
 
@@ -62,7 +62,7 @@ fn fingerprint(entry: &Entry) -> u64 {
     rustc_hash::FxBuildHasher.hash_one(entry)
 }
 
-/// Whether a path belongs to git's own files. They follow the original, and their changes cause no build.
+/// Whether a path is in a `.git` directory. Such files are kept in step with the originals, but their changes cause no rebuild.
 fn is_history(path: &Path) -> bool {
     path.components().any(|part| part.as_os_str() == ".git")
 }
@@ -79,7 +79,7 @@ impl Record {
         )
     }
 
-    /// What it takes to bring the copy up to date.
+    /// The kind of change that is needed to make the copy below `root` match `listing`.
     fn change(&self, root: &Path, listing: &Listing) -> Change {
         let of_old = self.entries.iter().filter(|(path, _)| !is_history(path.as_ref()));
         let of_old = of_old.map(|(path, old)| match listing.entries.get(Path::new(path)) {
@@ -209,7 +209,8 @@ fn make(original: &Path, entry: &Entry, root: &Path, is_new_copy: bool) -> io::R
     }
 }
 
-/// Makes the ancestors of the trees, with links to their other entries. So a relative path that leaves a tree still works.
+/// Creates the ancestor directories of the copied trees, with symbolic links to the other entries of the original directories. So a
+/// relative path that leaves a tree still works.
 fn link_neighbours(root: &Path, trees: &BTreeSet<PathBuf>) -> io::Result<()> {
     let ancestors = BTreeSet::from_iter(trees.iter().flat_map(|tree| tree.ancestors().skip(1)));
     for ancestor in &ancestors {

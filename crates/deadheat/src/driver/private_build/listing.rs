@@ -1,4 +1,4 @@
-//! Decides which of the user's files a private build copies, and which it makes read-only.
+//! Decides which of the user's files a private build (one in a copy of the project) copies, and which it makes read-only.
 //!
 //! A build can write wherever the project's links and relative paths lead. So the enclosing repository and the targets of
 //! links are copied too, if they are small. Anything else is reached through links to the originals.
@@ -13,17 +13,17 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The limits of a tree outside the project that is still copied. The project itself has none.
+/// A directory tree outside the project is copied only up to this many entries and `MAX_BYTES`. The project itself has no limit.
 const MAX_ENTRIES: usize = 20_000;
 const MAX_BYTES: u64 = 256 << 20;
 
 /// Directories that hold nothing that a build needs.
 const OMITTED: [&str; 6] = [".hg", ".svn", ".deps", ".libs", "CMakeFiles", "__pycache__"];
-/// The entries that mark a build directory, a cache or a store.
+/// A directory that contains one of these names is a build directory, a cache or a deadheat store, and is not copied.
 const OMITTED_MARKS: [&str; 4] = ["CMakeCache.txt", "meson-private", "CACHEDIR.TAG", "store.sqlite"];
-/// The entries that mark an environment with installed tools.
+/// A directory that contains one of these names is an environment with installed tools, and is linked instead of copied.
 const TOOL_MARKS: [&str; 2] = ["pyvenv.cfg", "conda-meta"];
-/// The entries that make a parent directory part of the same source tree.
+/// A parent directory of the project that contains one of these files is part of the same source tree.
 const BUILD_FILES: [&str; 5] = ["Makefile", "GNUmakefile", "configure", "CMakeLists.txt", "meson.build"];
 /// The extensions of text files that stand for the objects or test results of an earlier build.
 const PRODUCT_EXTENSIONS: [&str; 4] = ["lo", "la", "trs", "gch"];
@@ -31,37 +31,37 @@ const PRODUCT_EXTENSIONS: [&str; 4] = ["lo", "la", "trs", "gch"];
 /// The extensions of the files that a compiler reads.
 const SOURCE_EXTENSIONS: [&str; 10] = ["c", "cc", "cpp", "cxx", "h", "hh", "hpp", "hxx", "inl", "rs"];
 
-/// What the copy has at one path.
+/// What the private copy of the project contains at one path.
 #[derive(Clone, Debug, Hash)]
 pub(super) enum Entry {
     Directory,
-    /// A copy of the file with this size and time of change. A binary is an executable, a library or an object.
+    /// A copy of a file. `version` is the original's size and change time. A binary is an executable, a library or an object file.
     File {
         version: (u64, i64, i64),
         is_binary: bool,
     },
-    /// A link with this target. An absolute one is taken below the copy's root.
+    /// A symbolic link with this target. An absolute target is redirected to the same path below the copy's root.
     Link(PathBuf),
-    /// A link to this original.
+    /// A symbolic link to this path among the user's original files.
     Original(PathBuf),
     /// A directory of git objects that borrows those of the original.
     GitObjects,
 }
 
-/// The entries of the copy, by the canonical paths of their originals.
+/// Everything that the private copy of a project contains, keyed by the canonical paths of the originals.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     pub entries: BTreeMap<PathBuf, Entry>,
-    /// The tops of the trees that are copied.
+    /// The root directories of the trees that are copied.
     pub trees: BTreeSet<PathBuf>,
     /// The trees that the build can reach, and that are too large to copy.
     large: Vec<PathBuf>,
 }
 
-/// The rules for one project.
+/// The rules that decide which files of one project are copied, linked or left out.
 struct Rules<'a> {
     project: &'a Path,
-    /// The files that git tracks, if other products of an earlier build are left out.
+    /// The files that git tracks. `Some` if the untracked outputs of an earlier build are to be left out of the copy.
     tracked: Option<HashSet<PathBuf>>,
     omitted: &'a [PathBuf],
     shared: &'a [PathBuf],
@@ -142,7 +142,7 @@ impl Listing {
         Ok(listing)
     }
 
-    /// The originals that the build must not change: all that it has copies of, and the project's neighbours.
+    /// The original paths that the build must not change: the trees that it can reach, copied or not, and the project's siblings.
     pub fn protected(&self, project: &Path) -> Vec<PathBuf> {
         let mut all = BTreeSet::from_iter(self.trees.iter().chain(&self.large).cloned());
         match project.parent() {
@@ -255,7 +255,7 @@ impl Rules<'_> {
         Some(Entry::Link(target))
     }
 
-    /// Whether an earlier build has written this text file. What `configure` wrote names the original directory.
+    /// Whether an earlier build generated this text file. Files that `configure` wrote contain the path of the original directory.
     fn is_generated(&self, path: &Path) -> bool {
         let is_own = ["config.status", "config.cache", "libtool"]
             .iter()

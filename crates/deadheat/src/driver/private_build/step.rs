@@ -1,4 +1,4 @@
-//! One command of a private build: a hidden command of the tool makes the originals read-only, and then starts it.
+//! Runs one command of a build in a copy of the project: a hidden subcommand makes the original files read-only, then starts the command.
 
 use super::ROOT;
 use crate::driver::{cache, installation};
@@ -11,11 +11,11 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// The hidden command. Its arguments are the build's directory in the cache, a program, and that program's arguments.
+/// The hidden subcommand that runs one build step. Its arguments are the build's cache directory, a program, and the program's arguments.
 pub const COMMAND: &str = "in-private-build";
-/// The variable that gives the compiler drivers the root of the copy.
+/// The environment variable that gives the compiler drivers the root directory of the project's copy.
 pub const ROOT_VARIABLE: &str = "DEADHEAT_COPY_ROOT";
-/// The variable that has the compiler drivers keep assertions.
+/// The environment variable that makes the compiler drivers keep assertions enabled.
 pub const ASSERTIONS_VARIABLE: &str = "DEADHEAT_KEEP_ASSERTIONS";
 
 const FILE: &str = "step";
@@ -40,7 +40,7 @@ pub(super) struct Settings {
     pub keeps_assertions: bool,
 }
 
-/// The settings in their file. A path need not be UTF-8, so it is written as bytes.
+/// The serialised form of `Settings`. A path need not be UTF-8, so it is written as bytes.
 #[derive(Serialize, Deserialize)]
 struct Saved([Vec<OsString>; 2], [bool; 2]);
 
@@ -85,7 +85,7 @@ pub(super) fn tool_directories(project: &Path) -> Vec<PathBuf> {
     all.filter(|path| path.is_dir() && !project.starts_with(path)).collect()
 }
 
-/// Runs the hidden command. The process must have only one thread.
+/// Runs the hidden subcommand `in-private-build`, which starts one build step. The process must have only one thread.
 pub fn run(arguments: &[OsString]) -> ExitCode {
     let [directory, program, arguments @ ..] = arguments else {
         eprintln!("deadheat: error: `{COMMAND}` is an internal command of `deadheat test`");
