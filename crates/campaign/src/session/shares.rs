@@ -7,7 +7,7 @@
 use crate::budget::{Budget, LARGEST_PART};
 use std::time::Duration;
 
-/// The minimum share grows by this factor.
+/// The factor by which an input's minimum time share grows after a share was too short for a detection run.
 const GROWTH: u32 = 4;
 
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ pub(super) struct Shares {
 }
 
 impl Shares {
-    /// The time for the next of `inputs` inputs; none without a time limit.
+    /// The time budget for the next of the `inputs` remaining inputs. None if the session has no time limit.
     pub fn next(&self, budget: &Budget, inputs: u32) -> Option<Duration> {
         budget.share(1).map(|left| self.of(left, inputs))
     }
@@ -26,7 +26,7 @@ impl Shares {
         (left / inputs.max(1)).max(self.minimum.min(left / LARGEST_PART))
     }
 
-    /// Records whether a hunt got as far as detection in its share.
+    /// Records whether the time `share` of an input sufficed for a detection run. Until one has, the minimum share grows.
     pub fn record(&mut self, share: Duration, sufficed: bool) {
         self.has_sufficed |= sufficed;
         if !self.has_sufficed {

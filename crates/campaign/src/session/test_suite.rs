@@ -1,7 +1,7 @@
 //! A session over a test suite: each test is hunted by itself, several at a time, and the results form one report.
 //!
-//! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, which divide
-//! the [price](deadheat_planner::price).
+//! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, which divide the suite's
+//! [default budget](deadheat_planner::price).
 
 mod beginning;
 mod examination;
@@ -36,48 +36,49 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The limit of a test's first run and of its real run, unless the user gives one.
+/// The time limit of a test's first run and of its real run, unless the user gives one.
 pub const DEFAULT_LIMIT: Duration = super::hunt::TEST_TIMEOUT;
 
 /// The options that may differ from test to test.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The budget of the test's search, which follows its first run and the proofs of what that showed. Without one, it has a share of the price.
+    /// The time budget of the test's search, which follows its first run and the proofs of what that run showed. Without one, the test gets
+    /// a share of the suite's default budget.
     pub budget: Option<Duration>,
-    /// The budget of its scenarios, if it is a generated test.
+    /// The time budget for searching scenarios, if the test is a generated one.
     pub scenario_budget: Duration,
-    /// How far it is searched.
+    /// How thoroughly the test is searched.
     pub effort: Effort,
-    /// It fails unless it is exhaustive.
+    /// The test fails unless all its executions were enumerated.
     pub requires_exhaustive: bool,
-    /// The user's limit for one run.
+    /// The time limit for one run, if the user has given one.
     pub limit: Option<Duration>,
-    /// Its suppressions.
+    /// The suppression rules that apply to the test.
     pub suppressions: Arc<Suppressions>,
-    /// A baseline that applies to this test, besides that of the session.
+    /// A baseline of accepted findings that applies to this test, besides that of the session.
     pub baseline: Option<Arc<Baseline>>,
-    /// The static warnings about its executable, which its hunt tries to prove.
+    /// The static analysis's warnings about the test's executable, which the test's hunt tries to prove.
     pub warnings: Arc<[finding::Finding]>,
-    /// It is reported as skipped.
+    /// The test is not run, and is reported as skipped.
     pub skip: bool,
 }
 
 /// A suite to run.
 #[derive(Clone, Debug)]
 pub struct TestSuite {
-    /// What the report calls it.
+    /// The suite's name in the report.
     pub name: String,
-    /// The directory of its store.
+    /// The directory of the suite's store, which keeps results between sessions.
     pub store: PathBuf,
-    /// All its tests.
+    /// All tests of the suite, selected or not.
     pub tests: Vec<Test>,
-    /// The settings of each test; none if it is not selected.
+    /// The settings of each test, in the order of `tests`. None for a test that is not selected.
     pub settings: Vec<Option<Settings>>,
-    /// The part of the price that belongs to no test.
+    /// The part of the suite's default budget that is not assigned to any one test.
     pub pool: deadheat_planner::Cost,
-    /// They come before those of the hunts.
+    /// Notices about the suite itself, which the report lists before those of the tests' hunts.
     pub notices: Vec<Notice>,
-    /// Other shards have further tests, so it is no error if none of these can be tested.
+    /// The suite is one shard of a larger one, so it is no error if none of its tests can be tested.
     pub is_part: bool,
     /// Arguments for a test harness may have kept tests out of `tests`.
     pub is_narrowed: bool,
@@ -207,7 +208,7 @@ impl Session<'_> {
     }
 }
 
-/// While findings are merged, each test counts as an input whose id is the test's name.
+/// Represents a test as an input whose id is the test's name, so that findings of tests can be merged like those of inputs.
 fn as_input(test: &str) -> ChosenInput {
     ChosenInput {
         id: test.into(),
@@ -215,7 +216,7 @@ fn as_input(test: &str) -> ChosenInput {
     }
 }
 
-/// Prepares a finding of a suite's report for being merged again.
+/// Turns the test names of a finding from a suite's report into inputs, so that the finding can be merged again.
 pub(crate) fn tests_as_inputs(finding: &mut finding::Finding) {
     let mut tests = finding.tests.drain(..);
     if let Some(first) = tests.next() {
@@ -230,7 +231,7 @@ pub(crate) fn name_tests(finding: &mut finding::Finding) {
     finding.predicting_inputs.clear();
 }
 
-/// What keeps a suite from counting as tested.
+/// The problem that keeps a suite from counting as successfully tested, if there is one.
 fn trouble(suite: &TestSuite, selected: &[Examination]) -> Option<Trouble> {
     let lacking = selected.iter().filter(|test| test.lacks_detection).count();
     let failure = |(test, settings): (&Test, &Option<Settings>)| match &test.recorded {
@@ -254,7 +255,7 @@ fn trouble(suite: &TestSuite, selected: &[Examination]) -> Option<Trouble> {
     }
 }
 
-/// The trouble of a suite in which some test fails by itself, or is unchecked for another reason than its findings.
+/// The error for a suite in which some test fails regardless of the schedule, or is unchecked for another reason than its findings.
 pub(crate) fn not_passed<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> Option<Trouble> {
     let (mut failed, mut unchecked) = (0, 0);
     for test in tests {
@@ -267,7 +268,7 @@ pub(crate) fn not_passed<'t>(tests: impl IntoIterator<Item = &'t TestResult>) ->
     (failed + unchecked > 0).then_some(Trouble::TestsNotPassed { failed, unchecked })
 }
 
-/// Why none of these tests has run, if none has.
+/// The reason why none of these tests was executed. None if any was.
 pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> Option<Trouble> {
     let active = tests.into_iter().filter(|test| test.status != TestStatus::Skipped);
     let active: Vec<&TestResult> = active.collect();
@@ -288,7 +289,7 @@ pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> O
     }
 }
 
-/// How many tests can run at the same time. Without network namespaces, tests that listen get a common lock.
+/// The number of tests that can run at the same time. Without network namespaces, tests that listen on sockets get a common lock.
 fn workers(tests: &mut [Test], options: &Options) -> Result<usize, HuntError> {
     let Some(test) = tests.iter().find(|test| test.obstacle.is_none()) else {
         return Ok(1);

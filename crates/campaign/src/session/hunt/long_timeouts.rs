@@ -4,7 +4,7 @@ use super::hunter::Hunter;
 use deadheat_confirm::RunError;
 use deadheat_wire::plan::Plan;
 
-/// Repeats the next run that a long timeout has delayed, and ends it there. Returns false if no such run is left.
+/// Repeats the next run that a long timeout delayed, and ends it at the missed signal. Returns false if no such run is left.
 pub(super) fn examine_next(hunter: &mut Hunter<'_>) -> Result<bool, RunError> {
     let Some(example) = hunter.ledger.passed.take_delayed() else {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! What the report of a hunt says beside its findings.
+//! Collects the notices and the first error of a hunt, which its report shows beside the findings.
 
 use deadheat_report::{Notice, Trouble};
 use std::cell::RefCell;
@@ -26,12 +26,12 @@ impl Notes {
         }
     }
 
-    /// Keeps the first error. It ends the hunt, whose findings are still reported.
+    /// Records an error unless one is already recorded. An error ends the hunt, but the findings are still reported.
     pub fn add_trouble(&self, trouble: Trouble) {
         self.trouble.borrow_mut().get_or_insert(trouble);
     }
 
-    /// The value of a result, or the default after its error is kept.
+    /// Returns the value of `result`. On an error, records that error for the report and returns the default value.
     pub fn or_default<T: Default>(&self, result: Result<T, impl Display>) -> T {
         let keep = |error| self.add_trouble(Trouble::of(error));
         result.map_err(keep).unwrap_or_default()

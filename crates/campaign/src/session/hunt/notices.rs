@@ -1,4 +1,4 @@
-//! The notices of a hunt: what it could not see or left out, and what the user should know of the baseline runs.
+//! Builds a hunt's notices: what it could not observe or skipped, and anything unusual in the baseline (default-schedule) runs.
 
 use super::claim::{Excuse, Seen, State};
 use super::hunter::Hunter;
@@ -16,10 +16,10 @@ use deadheat_report::notice::{BaselineNotice, Limit, Notice, OddRun, Oddity};
 use deadheat_wire::plan::Plan;
 use std::collections::BTreeSet;
 
-/// The uses of freed blocks in the baseline runs that get a notice.
+/// The maximum number of notices about uses of freed memory in the runs under the default schedule.
 const MAX_BASELINE_USES: usize = 8;
 
-/// Adds the notices about the baseline runs and the limits of the search.
+/// Adds the notices about the runs under the default schedule and about the limits of the search.
 pub(super) fn add_limits(hunter: &mut Hunter<'_>) {
     hunter.phase.limits.add_uncontrolled(&hunter.runner.baseline.run);
     let (runner, phase) = (&hunter.runner, &hunter.phase);
@@ -82,7 +82,7 @@ fn baseline_use(names: &mut Names<'_>, seen: &Seen) -> Option<Notice> {
     Some(BaselineNotice::FreedUse(block.into()).into())
 }
 
-/// A baseline that is only assumed from a probe says nothing about the program's end.
+/// Builds the notices about the default-schedule runs. Unless `was_made`, they are assumed from a probe, which shows no program end.
 fn of_baseline(baseline: &Baseline, was_made: bool, limits: &Limits) -> Vec<Notice> {
     let (mut notices, records, stopped) = (Vec::<Notice>::new(), &baseline.run.records, baseline.stopped());
     let mut add = |notice: Option<BaselineNotice>| notices.extend(notice.map(Notice::from));
@@ -122,7 +122,7 @@ fn of_baseline(baseline: &Baseline, was_made: bool, limits: &Limits) -> Vec<Noti
     notices
 }
 
-/// Adds a notice of a crash that all baseline runs have, in a hunt that tries no other schedule.
+/// Adds a notice if every run under the default schedule crashes. Used by hunts that try no other schedule.
 pub(super) fn add_default_failure(hunter: &Hunter<'_>) {
     let baseline = &hunter.runner.baseline;
     let was_asked_for = |outcome: &Outcome| hunter.runner.stage.has_client() && outcome.was_asked_for();
@@ -137,7 +137,7 @@ pub(super) fn add_default_failure(hunter: &Hunter<'_>) {
     }
 }
 
-/// Adds a notice with the stack and the replay command of each failure that is no finding.
+/// Adds a notice with the stack and the replay command for each failed run that is not reported as a finding.
 pub(super) fn add_failed_runs(hunter: &Hunter<'_>) {
     let ledger = &hunter.ledger;
     let further = (ledger.signs.iter()).filter(|claim| claim.state() == State::Excused(Excuse::TestFailsAlready));
@@ -188,7 +188,7 @@ pub(super) fn add_stopped_run(hunter: &Hunter<'_>) {
     }
 }
 
-/// Whether a script that judges the program would see the same in every passing run. If not, adds a notice.
+/// Whether all passing runs look the same (output, files, exit status) to a script that checks the program. If not, adds a notice.
 pub(super) fn check_output(hunter: &Hunter<'_>) -> bool {
     let (stage, baseline) = (&hunter.runner.stage, &hunter.runner.baseline);
     let has_passed = Outcome::of(&baseline.run) == Outcome::Exit(0) && !baseline.run.records.ended_early;

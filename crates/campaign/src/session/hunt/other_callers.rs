@@ -1,7 +1,7 @@
 //! Finds the further bugs behind a race in shared code.
 //!
-//! A candidate is a pair of statements. If those are in a container or a helper, one candidate stands for the races of all
-//! its callers, and its proof shows only one. A few more directed runs list the meetings of the others.
+//! A candidate is a pair of statements. If those are in a container or a helper, one candidate stands for the races of all its callers, and
+//! its proof shows only one. A few more directed runs list the other callers whose threads can be paused at both accesses.
 
 use super::archive::Entry;
 use super::hunter::Hunter;
@@ -17,12 +17,12 @@ use deadheat_report::{Finding, Trouble};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-/// Directed runs for each blamed statement, shared by its pairs. One may crash before it comes to the other callers.
+/// The directed runs for each blamed statement, shared by its racing pairs. One run may crash before it reaches the other callers.
 const RUNS_PER_ORIGIN: usize = 4;
-/// Directed runs that are made however long a run takes.
+/// The minimum number of directed runs, which are made however long a run takes.
 const MIN_RUNS: u32 = 2;
 
-/// The races that other callers have at the statements of the proven and the suppressed races.
+/// Finds further races at the statements of the proven and the suppressed races, reached through other callers.
 pub(super) fn other_callers(hunter: &Hunter<'_>, entries: &[Entry], allowance: Allowance) -> Vec<Entry> {
     if !hunter.explains_races(allowance) {
         return Vec::new();
@@ -90,7 +90,7 @@ pub(super) fn other_callers(hunter: &Hunter<'_>, entries: &[Entry], allowance: A
     further
 }
 
-/// The candidate of each run: the origins take turns, and so do the pairs of one origin.
+/// Chooses the candidate for each directed run: round-robin over the blamed statements (origins), and over the pairs of each.
 fn plan_runs<'k, 'c>(races: impl Iterator<Item = (&'k String, &'c Candidate)>) -> Vec<&'c Candidate> {
     let mut origins: Vec<(&String, Vec<&Candidate>)> = Vec::new();
     for (key, candidate) in races {

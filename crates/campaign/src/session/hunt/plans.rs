@@ -1,4 +1,4 @@
-//! The plans of the planner's items.
+//! Translates the planner's work items into plans, which tell the runtime how to schedule a run and what to check.
 
 use super::hunter::Hunter;
 use super::searchable::FEW_STATEMENTS;
@@ -10,7 +10,7 @@ use deadheat_planner::{Choice, Item, RandomRun, Scope, Watch};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
-/// The plan of an item.
+/// Builds the plan (schedule and checks) for the run that one of the planner's work items asks for.
 pub(super) fn plan(hunter: &Hunter<'_>, item: &Item) -> Plan {
     let (runner, usual) = (&hunter.runner, &hunter.runner.rules.plan);
     let detecting = |scope: &Scope| scope.apply(hunter.phase.plan(usual));

@@ -1,6 +1,6 @@
-//! Makes claims of what the detector has predicted, of stored candidates, and of the warnings of the static stage.
+//! Adds claims (possible findings) to the ledger for the detector's predictions, stored candidates and static warnings.
 //!
-//! A suppressed prediction is excused before it is tried.
+//! A prediction that matches a suppression is marked as excused before any run tries to prove it.
 
 mod warnings;
 
@@ -19,13 +19,13 @@ use deadheat_report::Notice;
 use deadheat_report::notice::Limit;
 use std::sync::Arc;
 
-/// Makes the tries of a case look only for a meeting of the two threads, and not for the lack of an order.
+/// Makes the runs of `case` try to pause both threads at the accesses, rather than show that the accesses are unordered.
 pub(super) fn aim_at_meeting(case: &mut Case, candidate: &Candidate) {
     let starts = [&candidate.pair.first, &candidate.pair.second].map(|witness| witness.access.bytes.start);
     (case.targets.unordered, case.address) = (false, starts.into_iter().max());
 }
 
-/// The case of a candidate that this hunt has not tried.
+/// Creates the state of the proof attempts for a candidate that this hunt has not tried yet, continuing from any stored attempts.
 pub(super) fn new_case(hunter: &Hunter<'_>, candidate: &Candidate) -> Case {
     let mut case = Case::new(candidate.targets.clone());
     case.run_steps = hunter.runner.baseline.run.records.counts().steps;
@@ -41,7 +41,7 @@ pub(super) fn new_case(hunter: &Hunter<'_>, candidate: &Candidate) -> Case {
     case
 }
 
-/// Adds the detector's candidates, and updates those that it has seen again. Those that a hand-off orders wait until they are wanted.
+/// Adds or updates the detector's race candidates in the ledger. Those that a hand-off orders are added only `with_hand_offs`.
 pub(super) fn add_races(hunter: &mut Hunter<'_>, with_hand_offs: bool) {
     let candidates = std::mem::take(&mut hunter.phase.candidates);
     for candidate in candidates
@@ -86,7 +86,7 @@ fn add_race(hunter: &mut Hunter<'_>, candidate: &Candidate) {
     }
 }
 
-/// Adds the detector's lock cycles.
+/// Adds the detector's lock-order cycles to the ledger. With `notes_limit`, reports how many were left out.
 pub(super) fn add_cycles(hunter: &mut Hunter<'_>, notes_limit: bool) {
     let (cycles, left_out) = (hunter.phase.cycles.clone()).in_order(&mut Names::new(&hunter.phase.sites));
     if left_out > 0 && notes_limit {

@@ -1,9 +1,9 @@
-//! Proves what the latest runs have shown. Every search is followed by this step.
+//! Tries to prove the races and failures that the latest runs have shown. This step follows every search.
 
 use super::hunter::{Flow, Hunter};
 use super::{baseline_runs, failures, long_timeouts, races};
 
-/// Proves the races and the signs that are due.
+/// Tries to prove each new race candidate, and each sign (a failure or misuse seen in a run) that is due, until none is left.
 pub(super) fn prove(hunter: &mut Hunter<'_>) -> Flow {
     hunter.as_proof(|hunter| {
         loop {

@@ -1,5 +1,5 @@
-//! Describes a proven claim, and hands its finding to the ledger, the session and the store at once. Whatever ends the process
-//! afterwards, it is not lost.
+//! Turns a proven claim into a finding, and passes it to the ledger, the session and the store at once, so that the finding is not lost
+//! however the process ends afterwards.
 
 use super::archive::{Archive, Entry};
 use super::claim::{ClaimId, Cycle, Race, Reported, Seen};
@@ -20,7 +20,7 @@ pub(super) fn race_entry(archive: Archive<'_>, names: &mut Names<'_>, race: &Rac
     (names.race(&race.candidate, &race.case), execution)
 }
 
-/// The deadlock that a cycle has ended in, or else the prediction.
+/// The report entry of a lock-order cycle: the proven deadlock if a run reached it, or else a suspected finding.
 pub(super) fn cycle_entry(archive: Archive<'_>, names: &mut Names<'_>, Cycle { cycle, case }: &Cycle) -> Entry {
     let Some(failure) = case.shown.clone().and_then(ProvenFailure::of) else {
         return (cycle.suspected(names, case), None);
@@ -35,7 +35,7 @@ pub(super) fn cycle_entry(archive: Archive<'_>, names: &mut Names<'_>, Cycle { c
     (finding, Some(archive.execution(&failure.proof)))
 }
 
-/// The failure or the misuse of a sign. A misuse without a proof is suspected.
+/// The report entry of the failure or API misuse that a run has shown. A misuse without a proof is reported as suspected.
 pub(super) fn sign_entry(archive: Archive<'_>, names: &mut Names<'_>, seen: &Seen) -> Option<Entry> {
     if let Some(failure) = &seen.failure {
         let mut finding = match seen.reported {
@@ -60,7 +60,7 @@ pub(super) fn sign_entry(archive: Archive<'_>, names: &mut Names<'_>, seen: &See
     Some((finding, execution))
 }
 
-/// The entry of a claim, if it has a proof.
+/// The report entry of a claim. None if the claim has no proof, except for an API misuse, which is then reported as suspected.
 fn proven_entry(hunter: &Hunter<'_>, names: &mut Names<'_>, id: ClaimId) -> Option<Entry> {
     let (archive, ledger) = (hunter.archive, &hunter.ledger);
     match id {
@@ -80,7 +80,7 @@ fn proven_entry(hunter: &Hunter<'_>, names: &mut Names<'_>, id: ClaimId) -> Opti
     }
 }
 
-/// Tells the ledger and the session of the proofs that these claims have. Returns their entries.
+/// Passes the findings of the proven claims among `ids` to the ledger and the session. Returns their report entries.
 pub(super) fn announce(hunter: &mut Hunter<'_>, ids: impl IntoIterator<Item = ClaimId>) -> Vec<Entry> {
     let sites = hunter.phase.sites.clone();
     let (mut names, mut entries) = (Names::new(&sites), Vec::new());
@@ -105,8 +105,8 @@ pub(super) fn announce(hunter: &mut Hunter<'_>, ids: impl IntoIterator<Item = Cl
     entries
 }
 
-/// Stores the entries of races and cycles, and how far these claims were tried. The explanation of a failure can still change its
-/// name, so that waits for the report.
+/// Stores the report entries of races and lock cycles, and the number of proof attempts for the claims in `tried`. Failures are stored only
+/// with the final report, because explaining a failure can still change its name.
 pub(super) fn save(hunter: &Hunter<'_>, tried: &[ClaimId], mut entries: Vec<Entry>) {
     let (archive, ledger, allowed) = (hunter.archive, &hunter.ledger, hunter.runner.rules.tries);
     let counts = |tries, met, hits, settled| Tried {

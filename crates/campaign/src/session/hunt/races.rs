@@ -1,4 +1,4 @@
-//! The immediate proofs of the races that detection has left unordered. The other candidates wait for their directed runs.
+//! Proves at once the races whose accesses were unordered in a detection run. Other candidates wait for their directed runs.
 
 use super::claim::{Claim, ClaimId, Race};
 use super::hunter::Hunter;
@@ -14,18 +14,18 @@ use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::Verdict;
 use deadheat_planner::{Cost, Effort, RunEnd, Scope};
 
-/// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
+/// The maximum number of candidates that get a directed run at once, if the first proof ends the hunt or nothing else proves them.
 const DIRECTED_PER_BATCH: usize = 4;
-/// The most races under stale reads that get an attempt at a proof. Further ones are listed as unproven.
+/// The maximum number of races seen under stale reads that get a proof attempt. Further ones are listed as unproven.
 const MAX_STALE_RACES: usize = 8;
 
-/// Whether some candidate waits for [`prove_new`].
+/// Whether the race candidates have changed since the last call of [`prove_new`], and proofs are currently possible.
 pub(super) fn has_new(hunter: &Hunter<'_>) -> bool {
     let can_prove = hunter.runner.endless.is_none() || hunter.proofs.limit_after_stop.is_some();
     can_prove && hunter.proofs.revision != hunter.phase.candidates.revision()
 }
 
-/// The predicted races of this input that pass the test, precise ones first and then by their statements.
+/// The ledger indices of this input's predicted races that satisfy `test`, sorted with precise ones first and then by statements.
 fn select(hunter: &Hunter<'_>, test: impl Fn(&Race) -> bool) -> Vec<usize> {
     let races = &hunter.ledger.races;
     let is_own = |claim: &Claim<Race>| !hunter.options.earlier.has(&claim.about.candidate);
@@ -39,7 +39,7 @@ fn select(hunter: &Hunter<'_>, test: impl Fn(&Race) -> bool) -> Vec<usize> {
     due
 }
 
-/// Gives the claims those of their cases that have a proof, and publishes them. An attempt that fails counts as no try.
+/// Copies the `tried` cases that have a proof into the ledger, and publishes their findings. A failed attempt does not count as a try.
 fn keep_proven(hunter: &mut Hunter<'_>, tried: impl IntoIterator<Item = (usize, Case)>) {
     let (has_libraries, mut proven) = (has_libraries(hunter), Vec::new());
     for (index, mut case) in tried {
@@ -59,7 +59,7 @@ fn keep_proven(hunter: &mut Hunter<'_>, tried: impl IntoIterator<Item = (usize, 
     publish::save(hunter, &[], entries);
 }
 
-/// Tries to prove the candidates that are new or have become precise.
+/// Tries to prove the race candidates that are new or have become precise, that is, were seen unordered by happens-before.
 pub(super) fn prove_new(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     hunter.proofs.revision = hunter.phase.candidates.revision();
     add_races(hunter, false);
@@ -120,7 +120,7 @@ pub(super) fn prove_new(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Proves cases under the schedules that left them unordered, and tests whether one access of each waits for the other.
+/// Proves races by replaying the schedules that left them unordered, and tests whether one access of each waits for the other.
 fn prove_as_seen(
     hunter: &Hunter<'_>,
     rules: &Rules,
@@ -152,8 +152,8 @@ fn prove_as_seen(
     Ok(())
 }
 
-/// Tries to prove the pairs of a long test that a prebuilt library may order. They are many and few of them race, so their whole tries
-/// wait for the test's share. Until then, each gets tries in the beginning, and all share two whole runs.
+/// Tries to prove a long test's candidates that a prebuilt library may order. They are many and few of them race, so whole runs for each
+/// wait for the test's budget share. Until then, each is tried in the test's beginning, and all share two whole runs.
 pub(super) fn try_library_pairs(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let (runner, first) = (&hunter.runner, &hunter.first.summary);
     if runner.share.is_none() || runner.endless.is_some() || !first.is_long() {
@@ -201,7 +201,7 @@ pub(super) fn try_library_pairs(hunter: &mut Hunter<'_>) -> Result<(), RunError>
     Ok(())
 }
 
-/// Makes claims of the races that a run with stale reads has left unordered, and tries to prove them. Returns whether any is new.
+/// Adds the races that a run with stale reads left unordered to the ledger, and tries to prove them. Returns whether any is new.
 pub(super) fn prove_stale(hunter: &mut Hunter<'_>, detection: &Detection) -> Result<bool, RunError> {
     fn proofs<'h>(hunter: &'h Hunter<'_>) -> WeakProofs<'h> {
         WeakProofs {

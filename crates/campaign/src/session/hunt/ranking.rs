@@ -1,4 +1,4 @@
-//! The order in which claims get directed runs, and the groups that share those. It has only the positions of claims.
+//! Orders the claims (possible findings) for directed runs, and groups those that share runs. Stores only indices into the ledger.
 
 use super::claim::{Claim, ClaimId, Race};
 use super::ledger::Ledger;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// This many static warnings are tried one by one. More are tried together, in about as many groups.
 const WARNINGS_ALONE: usize = 20;
 
-/// Claims of one kind that share their directed runs, by position.
+/// Claims (possible findings) of one kind that share their directed runs, as indices into the ledger.
 #[derive(Clone, Debug)]
 pub(super) enum Group {
     Cycle(usize),
@@ -33,7 +33,7 @@ impl Group {
     }
 }
 
-/// The claims that are tried alone, and those that are tried together, each in order.
+/// The ledger indices of the claims that get their own directed runs, and of the groups that share runs, each in order of priority.
 #[derive(Debug, Default)]
 struct Turns {
     alone: Vec<usize>,
@@ -45,7 +45,7 @@ impl Turns {
         self.alone.iter().chain(self.together.iter().flatten()).copied()
     }
 
-    /// The groups that have tries left. A case that has met while it was tried with others is tried alone.
+    /// The groups of claims that are still unresolved. A claim whose race occurred in a shared run is tried alone from then on.
     fn open<'c>(&self, case: impl Fn(usize) -> &'c Case) -> Vec<Vec<usize>> {
         let is_open = |index: &usize| case(*index).settled.is_none();
         let has_met = |index: &usize| case(*index).hits > 0;
@@ -58,27 +58,27 @@ impl Turns {
     }
 }
 
-/// See the module.
+/// The order in which races, lock cycles and static warnings get directed runs, and the groups that share those runs.
 #[derive(Debug, Default)]
 pub(super) struct Ranking {
-    /// The ranked races: this input's own first, and then those that it shares with earlier inputs.
+    /// The ledger indices of the ranked races: first those new with this input, then those also seen with earlier inputs.
     pub races: Vec<usize>,
-    /// The statements of the races that get tries.
+    /// The access sites of the races that get directed runs.
     pub suspicious: Arc<[SiteId]>,
-    /// The different causes that the races have.
+    /// The number of distinct causes among the ranked races.
     pub causes: usize,
-    /// The races whose first tries are an attempt at a proof.
+    /// The ledger indices of the races whose first directed runs count as a proof attempt, rather than as search.
     pub urgent: HashSet<usize>,
-    /// The races that hunts with other inputs have tried.
+    /// The ledger indices of the races that hunts with other inputs have already tried.
     pub shared: HashSet<usize>,
-    /// The number of each race's object.
+    /// Maps the ledger index of each race to a number that identifies the object that it accesses.
     objects: HashMap<usize, usize>,
     race_turns: Turns,
     warning_turns: Turns,
 }
 
 impl Ranking {
-    /// Ranks the predicted races that `is_due` accepts. With `is_exact`, each has tries of its own.
+    /// Ranks the predicted races that `is_due` accepts. With `is_exact`, no race shares its directed runs with another.
     pub fn new(
         ledger: &Ledger<'_>,
         (earlier, sites): (&Earlier, &SiteIndex),
@@ -123,14 +123,14 @@ impl Ranking {
         }
     }
 
-    /// Takes away the tries of the races that a hand-off orders. The search resolves those by testing the edges.
+    /// Excludes the races that a hand-off orders from directed runs. The search resolves those by testing the edges between threads.
     pub fn leave_out_hand_offs(&mut self, ledger: &Ledger<'_>) {
         let is_tried = |index: &usize| !ledger.races[*index].about.candidate.is_ordered;
         self.race_turns.alone.retain(is_tried);
         (self.race_turns.together.iter_mut()).for_each(|group| group.retain(is_tried));
     }
 
-    /// Sets [`Ranking::suspicious`].
+    /// Sets [`Ranking::suspicious`] to the access sites of the races that get directed runs.
     pub fn watch_tried(&mut self, ledger: &Ledger<'_>) {
         let tried = HashSet::<usize>::from_iter(self.race_turns.all());
         let races = self.races.iter().filter(|index| tried.contains(index));
@@ -138,7 +138,7 @@ impl Ranking {
         self.suspicious = watched(targets).first.into();
     }
 
-    /// The races that get tries, in the order of their turns.
+    /// The ledger indices of the races that get directed runs, in the order in which they are tried.
     pub fn tried(&self) -> impl Iterator<Item = usize> {
         self.race_turns.all()
     }
@@ -147,7 +147,7 @@ impl Ranking {
         self.objects.get(&a) == self.objects.get(&b)
     }
 
-    /// The proven races with tries left, beyond the first `per_object` of each object.
+    /// The proven races that would get further directed runs, except for the first `per_object` of them on each object.
     pub fn surplus(&self, ledger: &Ledger<'_>, per_object: usize) -> Vec<usize> {
         let mut counts = HashMap::<usize, usize>::new();
         let is_surplus = |index: &usize| {
@@ -182,7 +182,7 @@ impl Ranking {
         groups.chain(warnings.into_iter().map(Group::Warnings)).collect()
     }
 
-    /// The [open groups](Ranking::open_groups) as the planner sees them.
+    /// Summarises the [open groups](Ranking::open_groups), which still need directed runs, for the planner.
     pub fn describe_open(&self, ledger: &Ledger<'_>) -> Vec<OpenGroup> {
         let of = |cases: Vec<&Case>| {
             let is_proven = cases.iter().all(|case| case.shown.is_some());
@@ -217,7 +217,7 @@ impl Ranking {
     }
 }
 
-/// The confident warnings come first, each alone. The others are alone too if they are few.
+/// Groups the static warnings for directed runs. Confident ones come first and are tried alone; so are the others if they are few.
 fn warning_turns(ledger: &Ledger<'_>, is_exact: bool) -> Turns {
     let count = ledger.warnings.len();
     let confident = ledger.warnings.iter().take_while(|claim| claim.about.finding.confident);

@@ -22,7 +22,7 @@ use deadheat_report::stats::Stats;
 use deadheat_wire::plan::Plan;
 use std::time::Instant;
 
-/// The depth of a hunt that checks only the default schedule.
+/// The search depth of a hunt that checks only the default schedule.
 pub(super) const ONE_SCHEDULE: Depth = Depth {
     passes: Passes::ReadsFrom,
     baseline_runs: FIFO_RUNS,
@@ -32,7 +32,7 @@ pub(super) const ONE_SCHEDULE: Depth = Depth {
 /// The result of a hunt, and how far its search has come.
 pub(super) type Done = Result<(Hunt, Coverage), HuntError>;
 
-/// `hunt` and `test`: a detection run, its proofs, and the search. A suite may have `given` that run.
+/// Runs the hunt of the `hunt` and `test` commands: a detection run (which a suite may have `given`), proofs, and the search.
 pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     hunter.depth.varies_schedules = true;
     let coverage = until_stopped(hunter, |hunter| {
@@ -48,8 +48,8 @@ pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// The quick effort: a detection run, two or three under other schedules, and proofs of what they show.
-/// A test whose earlier search `is_reused` needs only the first.
+/// Runs a hunt at the quick effort: a detection run, two or three more under other schedules, and proofs of what they show. A test whose
+/// earlier search `is_reused` needs only the first run.
 pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused: bool) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::detect(hunter, Scope::Whole, given)?;
@@ -67,7 +67,7 @@ pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// Proves what the beginning of a long test has shown. The hunt that follows explains it.
+/// Proves the races and failures seen in the beginning of a long test. Explaining them is left to the full hunt that follows.
 pub(super) fn prove_beginning(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::detect(hunter, Scope::Probe, given)?;
@@ -82,7 +82,7 @@ pub(super) fn prove_beginning(hunter: &mut Hunter<'_>, given: Option<Detection>)
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// Proves what the search of a generated test's scenarios has seen in the run with this plan.
+/// Repeats the run with `plan`, in which the search of a generated test's scenarios saw a possible bug, and tries to prove that bug.
 pub(super) fn follow_lead(hunter: &mut Hunter<'_>, plan: &Plan) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::detect(hunter, Scope::Probe, None)?;
@@ -118,7 +118,7 @@ pub(super) fn follow_lead(hunter: &mut Hunter<'_>, plan: &Plan) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// `detect`: the candidates of the default schedule. Only its misuses are proven, and there is no verdict.
+/// Runs the `detect` command: lists the candidates of the default schedule. Only API misuses are proven, and there is no verdict.
 pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope) -> Done {
     (hunter.depth.passes, hunter.depth.baseline_runs) = (Passes::Hybrid, 1);
     let coverage = until_stopped(hunter, |hunter| {
@@ -144,7 +144,7 @@ pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope) -> Done {
     Ok((result, coverage))
 }
 
-/// `confirm`: the directed runs of the stored candidates that have these labels, or of all. There is no verdict.
+/// Runs the `confirm` command: directed runs for the stored candidates with these labels, or for all. There is no verdict.
 pub(super) fn confirm(hunter: &mut Hunter<'_>, labels: &[String]) -> Done {
     let coverage = until_stopped(hunter, |hunter| {
         first_run::skip_detection(hunter)?;
@@ -166,7 +166,7 @@ pub(super) fn confirm(hunter: &mut Hunter<'_>, labels: &[String]) -> Done {
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// The own runs of `verify`: one with the schedule of the `old` finding, and directed runs at its statements, which are the warnings.
+/// Makes the runs specific to `verify`: one with the `old` finding's schedule, and directed runs at its statements (passed as warnings).
 /// They end after `max_steps` scheduling points, unless that is 0. The hunt that follows gives the verdict.
 pub(super) fn verify(hunter: &mut Hunter<'_>, old: &Plan, max_steps: u64) -> Done {
     hunter.runner.rules.plan.extension.second.max_steps = max_steps;
@@ -196,7 +196,7 @@ pub(super) fn verify(hunter: &mut Hunter<'_>, old: &Plan, max_steps: u64) -> Don
     Ok(finish(hunter, coverage, findings, stats))
 }
 
-/// Decides every claim, and describes those that the report lists. `further` may add races to those of the predictions.
+/// Resolves every claim in the ledger, and returns the report entries. `further` may add races to the entries of the predictions.
 fn decided_entries(
     hunter: &mut Hunter<'_>,
     coverage: &Coverage,
@@ -215,7 +215,7 @@ fn decided_entries(
     Ok(entries)
 }
 
-/// Stores the entries that have at least this verdict, and returns all with the findings of earlier hunts.
+/// Stores the entries whose verdict is at least `least`, and returns all findings, merged with those of earlier hunts.
 fn stored_findings(hunter: &mut Hunter<'_>, mut entries: Vec<Entry>, least: Verdict) -> Vec<Finding> {
     let suppressed = report::select(hunter, &mut entries);
     report::store(hunter, &mut entries, least);
@@ -238,7 +238,7 @@ fn findings_and_verdict(hunter: &mut Hunter<'_>, coverage: &Coverage) -> Result<
     Ok((findings, stats))
 }
 
-/// A candidate for which no time was left may have its turn with another input.
+/// Builds the hunt's result. A candidate for which time ran out is not marked as tried, so a hunt with another input may try it.
 fn finish(hunter: &mut Hunter<'_>, coverage: Coverage, findings: Vec<Finding>, stats: Stats) -> (Hunt, Coverage) {
     let tries = hunter.runner.rules.tries;
     let was_tried = |case: &Case| case.settled.is_some() || case.tries >= tries;

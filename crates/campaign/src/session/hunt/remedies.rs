@@ -1,4 +1,4 @@
-//! Tests the advice for a finding, by enforcing it in further runs.
+//! Tests the fix suggested for a finding (a lock or stronger memory orderings) by enforcing it in further runs.
 
 use super::runner::Runner;
 use crate::findings::describe::Names;
@@ -15,13 +15,13 @@ use deadheat_wire::weak::AtomicOperation;
 use std::collections::HashMap;
 use std::num::NonZeroU64;
 
-/// The least and the most runs that test one lock, and one set of orderings.
+/// The minimum and maximum number of runs that test one suggested lock. `ORDERING_RUNS` is the same for one set of memory orderings.
 const LOCK_RUNS: [u32; 2] = [2, 12];
 const ORDERING_RUNS: [u32; 2] = [8, 160];
-/// How the compiler's flag of a local static variable is called.
+/// Part of the symbol name of the flag with which the compiler guards the initialisation of a local static variable.
 const STATIC_GUARD: &str = "guard variable";
 
-/// Gives a finding the remedy that passes. `runs` is its allowance.
+/// Looks for a lock or stronger memory orderings that remove a finding, and attaches them to its proof. `runs` is the run budget.
 pub(super) fn find_remedy(
     runner: &Runner<'_>,
     (sites, model): (&SiteIndex, MemoryModel),
@@ -46,8 +46,8 @@ pub(super) fn find_remedy(
     Ok(())
 }
 
-/// Finds the orderings that remove a finding: in the user's code, else in a dependency. Those of a standard library or of the compiler
-/// are not theirs to change.
+/// Finds the stronger memory orderings that remove a finding: in the user's code, or else in a dependency. Atomics of a standard library or
+/// of the compiler are left out, because the user cannot change them.
 fn strengthen(
     runner: &Runner<'_>,
     sites: &SiteIndex,

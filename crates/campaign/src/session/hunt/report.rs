@@ -1,4 +1,4 @@
-//! Turns claims into findings, stores them, and joins them with those of earlier hunts.
+//! Turns the ledger's claims into findings, stores them, and merges them with the findings of earlier hunts.
 
 use super::archive::Entry;
 use super::claim::{Claim, ClaimId, Race, Reported, Seen, State};
@@ -19,7 +19,7 @@ use deadheat_report::{Finding, Notice, cause};
 use deadheat_wire::record::{FreedUseKind, UnseenPlace};
 use std::collections::{BTreeSet, HashSet};
 
-/// The entries of the predicted cycles and of the races, proven or not.
+/// The report entries of the predicted lock cycles and of the races, proven or not.
 pub(super) fn predictions(hunter: &Hunter<'_>) -> Vec<Entry> {
     let (archive, ledger, mut names) = (hunter.archive, &hunter.ledger, Names::new(&hunter.phase.sites));
     let mut cycles = Vec::from_iter(ledger.cycles.iter().filter(|claim| claim.is_listed()));
@@ -46,8 +46,8 @@ pub(super) fn predictions(hunter: &Hunter<'_>) -> Vec<Entry> {
     entries
 }
 
-/// Whether a race without a proof fails the run all the same. Either an exact run has shown it and did not repeat, or no time was left
-/// for such a run, and detection knows every order that it could show.
+/// Whether an unproven race still fails the hunt. It does if a proof run showed it but could not be repeated, or if no time was left for
+/// such a run and the detector saw all synchronisation that could order the accesses.
 fn is_observed(hunter: &Hunter<'_>, race: &Race, why: Option<&Unproven>) -> bool {
     let (sites, baseline) = (&hunter.phase.sites, &hunter.runner.baseline);
     let knows_orders = !hunter.phase.limits.may_lack_kernel_order()
@@ -86,8 +86,8 @@ fn why_unproven(hunter: &Hunter<'_>, Race { candidate, case, .. }: &Race) -> Opt
     })
 }
 
-/// Whether a failure of every baseline run is better reported by another. A crash in a freed block is reported as that fault, and
-/// the fault as the use of a block that was freed at the same place.
+/// Whether another entry better describes a failure that occurs in every default-schedule run. A crash in freed memory is reported as that
+/// memory fault, and the fault as the use of a block that was freed at the same place.
 fn has_better_entry(hunter: &Hunter<'_>, seen: &Seen, failure: &ProvenFailure) -> bool {
     let is_use = |seen: &Seen| matches!(seen.sighting.sign, Sign::BaselineUse(..));
     let signs = hunter.ledger.signs.iter().map(|claim| &claim.about);
@@ -105,7 +105,7 @@ fn has_better_entry(hunter: &Hunter<'_>, seen: &Seen, failure: &ProvenFailure) -
     }
 }
 
-/// Adds the entries of the failures, the misuses and the timing assumptions to those of the predictions.
+/// Appends the report entries of the failures, the API misuses and the timing assumptions to `entries`.
 pub(super) fn add_signs(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
     let has_entry = |claim: &&Claim<Seen>| match (&claim.about.failure, claim.state()) {
         // An assumption stays open if the budget has ended its search.
@@ -149,7 +149,7 @@ pub(super) fn add_signs(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
     }
 }
 
-/// Whether a failure is the deadlock of a cycle that is proven.
+/// Whether `failure` is the deadlock of a lock cycle that is already proven, and would be reported twice.
 fn is_proven_cycle(hunter: &Hunter<'_>, failure: &Finding, entries: &[Entry]) -> bool {
     let mut proven = hunter
         .ledger
@@ -167,7 +167,7 @@ fn is_proven_cycle(hunter: &Hunter<'_>, failure: &Finding, entries: &[Entry]) ->
         || failure.kind == FindingKind::Deadlock && entries.iter().any(is_alike)
 }
 
-/// Adds the static warnings that no run has shown, each with how far it was tried, and a notice that counts all.
+/// Adds an entry for each static warning that no run has confirmed, with how far it was tried, and a notice that counts all warnings.
 pub(super) fn add_warnings(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
     let Some((mut counts, without_sites)) = hunter.proofs.warnings.clone() else {
         return;
@@ -210,7 +210,7 @@ pub(super) fn add_warnings(hunter: &Hunter<'_>, entries: &mut Vec<Entry>) {
     hunter.notes.add(Notice::StaticWarnings(counts));
 }
 
-/// Gives each proven entry of a generated test its scenario, with the results of its own run.
+/// Attaches to each proven finding of a generated test its scenario, with the call results from a replay of that finding's run.
 fn add_scenarios(hunter: &Hunter<'_>, entries: &mut [Entry]) {
     // A run that the budget cuts would show calls as unfinished.
     let (stage, deadline) = (&hunter.runner.stage, hunter.runner.stage.deadline());
@@ -227,7 +227,7 @@ fn add_scenarios(hunter: &Hunter<'_>, entries: &mut [Entry]) {
     stage.set_deadline(deadline);
 }
 
-/// Takes out the entries that are suppressed, that are only notes, or that another covers, and groups the others by their causes.
+/// Removes the entries that are suppressed, only deserve a notice or duplicate another, and groups the remaining ones by cause.
 pub(super) fn select(hunter: &mut Hunter<'_>, entries: &mut Vec<Entry>) -> SuppressedRaces {
     // A deadlock may have happened in another run than the tries of its cycle.
     let proven = entries
@@ -254,7 +254,7 @@ pub(super) fn select(hunter: &mut Hunter<'_>, entries: &mut Vec<Entry>) -> Suppr
     suppressed
 }
 
-/// Stores the candidates, and the entries that have at least this verdict. The proven ones get the first labels.
+/// Stores the candidates, and the entries whose verdict is at least `least`. The proven entries get the first labels.
 pub(super) fn store(hunter: &Hunter<'_>, entries: &mut [Entry], least: Verdict) {
     let (archive, ledger, stage) = (hunter.archive, &hunter.ledger, &hunter.runner.stage);
     let (program, input) = (archive.input.program, archive.input.hash());
@@ -274,7 +274,7 @@ pub(super) fn store(hunter: &Hunter<'_>, entries: &mut [Entry], least: Verdict) 
     (hunter.collector).proven(entries.iter().map(|(finding, _)| finding), &hunter.progress);
 }
 
-/// Adds what the store knows of the same program and input. A stored verdict that is stronger stands.
+/// Merges the stored findings for the same program and input into `all`. If a stored verdict is stronger, it is kept.
 pub(super) fn join_stored(hunter: &mut Hunter<'_>, all: &mut Vec<Finding>, mut suppressed: SuppressedRaces) {
     let has_oracle = !hunter.options.oracle.is_empty() || hunter.runner.stage.harness.is_some();
     let (mut stored, mut unasked) = (hunter.archive.findings(), 0);

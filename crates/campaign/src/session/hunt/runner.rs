@@ -13,12 +13,12 @@ use deadheat_confirm::{Baseline, Executor, Run, Stage};
 use deadheat_planner::{Cost, price};
 use std::time::{Duration, Instant};
 
-/// The limit of a first run, unless the user gives one.
+/// The time limit of a program's first run, unless the user gives one.
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
-/// The same for a test. Unlike other programs it is meant to end, and a stress test can take minutes with detection.
+/// The default time limit of a test's first run. Unlike other programs a test is meant to end, but detection can make it take minutes.
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The time limit of a test's first runs, if the user has given none. The corpus has mutants that never end, and no long tests.
+/// The default time limit of a test's first runs. It is short for the corpus, which has mutants that never end, and no long tests.
 pub(in crate::session) fn test_timeout() -> Duration {
     match crate::options::ends_at_first_proof() {
         true => Duration::from_secs(15),
@@ -26,17 +26,17 @@ pub(in crate::session) fn test_timeout() -> Duration {
     }
 }
 
-/// The lowest limit of later runs. A program that its test command had to kill gets no more.
+/// The lowest time limit of the runs after the first. A program that its test command had to kill gets only this much.
 pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
-/// The real seconds that one second of a price may take. A slow and busy machine usually needs one to three.
+/// The wall-clock seconds allowed for one second of estimated cost. A slow and busy machine usually needs one to three.
 const SLOWEST_MACHINE: u64 = 6;
 
-/// What the baseline of a hunt rests on.
+/// The source of what a hunt knows about the program's behaviour under the default schedule (its baseline).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Basis {
-    /// No run was made.
+    /// No run has been made yet.
     Nothing,
-    /// It is assumed from the first detection run.
+    /// The behaviour under the default schedule is assumed from the first detection run.
     FirstRun,
     BaselineRuns,
 }
@@ -53,26 +53,26 @@ pub(super) struct Deadlines {
     pub is_in_suite: bool,
 }
 
-/// See the module.
+/// Makes the runs of one hunt, and holds their time limits and the default-schedule behaviour against which they are judged.
 pub(super) struct Runner<'a> {
     options: &'a Options,
     collector: &'a Collector,
     pub stage: Stage,
-    /// The signs that the ledger has not taken yet.
+    /// The signs (failures and misuses seen in runs) that the ledger has not taken yet.
     pub log: Log,
     pub baseline: Baseline,
     pub basis: Basis,
     pub rules: Rules,
-    /// No baseline run ended, so only the beginnings of runs are examined. If they show nothing, this is the result.
+    /// Set if no default-schedule run ended, so only beginnings of runs are examined. If they show nothing, this error is the result.
     pub endless: Option<HuntError>,
     pub deadlines: Deadlines,
-    /// The longest of the first runs that ended.
+    /// The duration of the longest of the hunt's first runs that ended.
     pub longest: Duration,
-    /// The hunt's share of a price.
+    /// This hunt's share of the suite's default budget, as an estimated cost, if it has one.
     pub share: Option<Cost>,
 }
 
-/// The time limit of runs, lowered until this is dropped.
+/// A guard that keeps the time limit of runs lowered, and restores it when dropped.
 pub(super) struct LowerLimit<'a> {
     stage: &'a Stage,
     usual: Duration,
@@ -85,7 +85,7 @@ impl Drop for LowerLimit<'_> {
 }
 
 impl<'a> Runner<'a> {
-    /// A runner that has made no run.
+    /// Creates a runner that has made no run yet.
     pub fn new(
         (options, collector): (&'a Options, &'a Collector),
         stage: Stage,
@@ -125,12 +125,12 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Whether the baseline runs were made.
+    /// Whether the baseline runs, which use the default schedule, have been made.
     pub fn has_baseline(&self) -> bool {
         self.basis == Basis::BaselineRuns
     }
 
-    /// The hunt's own budget.
+    /// The hunt's own time budget. None if it has none, or if the user has fixed the number of runs.
     pub fn budget(&self) -> Option<Duration> {
         self.options.budget.filter(|_| self.options.runs.is_none())
     }
@@ -144,12 +144,12 @@ impl<'a> Runner<'a> {
         self.stage.set_deadline(deadlines.current);
     }
 
-    /// Whether no further run is wanted.
+    /// Whether the hunt must start no further run, because it was stopped or has reached the fail-fast limit.
     pub fn must_stop(&self) -> bool {
         self.stopper()()
     }
 
-    /// Asks the same from any thread.
+    /// Returns a closure that any thread can call to ask whether the hunt must start no further run.
     pub fn stopper(&self) -> impl Fn() -> bool + Sync + use<'_> {
         let (stage, collector) = (&self.stage, self.collector);
         move || stage.stopped() || collector.has_enough()
@@ -162,7 +162,7 @@ impl<'a> Runner<'a> {
         share.max(self.longest * SLOWDOWN)
     }
 
-    /// Sets the time limit of further runs, once the baseline runs are made.
+    /// Sets the time limit of further runs from the duration of the first ones. Does nothing before the default-schedule runs are made.
     pub fn limit_runs(&self) {
         let patient = (self.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
         let limit = not_before_share(patient.min(self.longest_allowed()), self.share);
@@ -171,7 +171,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// A bug can make many runs endless, as one that corrupts a list does. After a finding, only the first of them gets the full limit.
+    /// Shortens the time limit that applies once a run has timed out. For use after a finding, since a bug can make many runs endless.
     pub fn expect_endless_runs(&self) {
         let usual = (self.longest * RUNAWAY_FACTOR).max(SLACK);
         self.stage.set_limit_after_stop(self.options.limit.unwrap_or(usual));
@@ -188,7 +188,7 @@ impl<'a> Runner<'a> {
         self.deadlines.current.map_or(Duration::MAX, until)
     }
 
-    /// Stops runs early enough that the budget has time left for what they showed.
+    /// Lowers the time limit of runs, so that the budget has time left to prove what they show.
     pub fn leave_reserve(&self) -> LowerLimit<'_> {
         let remaining = self.remaining_time();
         self.lower_limit(match self.endless {
@@ -197,15 +197,15 @@ impl<'a> Runner<'a> {
         })
     }
 
-    /// The limit of the runs that examine a stopped one. The runtime records each observation at once, with the time, so they need
-    /// to last only until soon after the last one.
+    /// The time limit of the runs that examine a run which timed out. The runtime records each observation at once, with its time, so these
+    /// runs need to last only until soon after the last observation.
     pub fn limit_after(&self, stopped: &Run) -> Duration {
         let quiet = stopped.records.since_news.unwrap_or(stopped.elapsed);
         stopped.elapsed.saturating_sub(quiet) * SLOWDOWN + SLACK.min(reserve(self.remaining_time()))
     }
 }
 
-/// The share cuts a run that is too long, which leaves its test checked. The time limit would leave it incomplete, so it must not come first.
+/// Raises `limit` so that the budget `share` cuts a long run first: that leaves the test checked, while a timeout leaves it incomplete.
 fn not_before_share(limit: Duration, share: Option<Cost>) -> Duration {
     let of_share = Duration::from_secs(share.unwrap_or(0).saturating_mul(SLOWEST_MACHINE) / price::SECOND);
     limit.max(of_share.min(TEST_TIMEOUT))

@@ -1,7 +1,7 @@
-//! Looks for bugs that end in the same way as a failure which the user may have accepted.
+//! Looks for further bugs that fail in the same way as a failure which the user may have accepted.
 //!
-//! A sign gets one proof. That is enough while its finding fails the test. Otherwise further runs with that end are minimised too, and
-//! one gets a claim of its own if another thread has entered a gap that no known failure involves.
+//! Each kind of failure gets one proof, which is enough while it fails the test. Otherwise more runs that fail alike are minimised too. One
+//! becomes a separate claim if a thread ran between two accesses of another (a gap) that no known failure involves.
 
 use super::claim::{Claim, ClaimId, Reported, Seen, State};
 use super::failures::with_minimiser;
@@ -16,10 +16,10 @@ use deadheat_planner::{Allowance, SAMPLE};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::Step;
 
-/// The runs that are examined even if they are costly.
+/// The minimum number of failing runs that are examined, even if runs are expensive.
 const MIN_EXAMINED: usize = 4;
 
-/// Keeps a run of a search if it fails while nothing fails the test.
+/// Keeps a failing run of a search for later minimisation, as long as no finding fails the test.
 pub(super) fn keep(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) {
     let kept = &hunter.proofs.same_ends;
     let is_new = |other: &Example| other.run.records.schedule_hash() != run.records.schedule_hash();
@@ -33,13 +33,13 @@ pub(super) fn keep(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) {
     }
 }
 
-/// The steps whose order decides a failure.
+/// The steps of a failure's trace whose order decides whether the program fails.
 fn deciding_steps(failure: &ProvenFailure) -> impl Iterator<Item = &Step> {
     let stories = failure.proof.story.iter();
     stories.flat_map(|story| (story.swap.iter()).flat_map(|swap| [&story.steps[swap.first], &story.steps[swap.second]]))
 }
 
-/// Minimises the runs that were kept, and makes claims of those with a gap of their own.
+/// Minimises the kept failing runs, and adds a claim for each that shows an atomicity violation which no known failure involves.
 pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
     for example in std::mem::take(&mut hunter.proofs.same_ends) {
         let allowance = Allowance::usual(example.run.records.counts().plain_cost());

@@ -1,4 +1,4 @@
-//! Gives the planner its turns: in the beginning of a long run, and then in the whole. After each turn, what it has shown is proven.
+//! Executes the planner's batches, first on the beginning of a long run and then on the whole, and proves what each batch shows.
 
 use super::hunter::{Flow, Hunter};
 use super::prove::prove;
@@ -12,7 +12,7 @@ use deadheat_planner::ablation::Rule;
 use deadheat_planner::{Allowance, Batch, Choice, Cost, Item, Planner, Reach, RunEnd, RunSummary, Schedule, Scope};
 use std::time::Instant;
 
-/// The search of all schedules, after the first run and its proofs.
+/// Searches other schedules for bugs, after the first run and the proofs of what that run showed.
 pub(super) fn search(hunter: &mut Hunter<'_>) -> Flow {
     let is_probe = hunter.first.scope == Scope::Probe;
     if is_probe {
@@ -34,7 +34,7 @@ pub(super) fn search(hunter: &mut Hunter<'_>) -> Flow {
     search_whole(hunter)
 }
 
-/// Makes the first run again if it was only a probe, or if it was stopped and the baseline runs have found a bound for it.
+/// Repeats the first run in full if it was only a short probe, or if it timed out and the default-schedule runs found a bound for it.
 pub(super) fn detect_whole(hunter: &mut Hunter<'_>) -> Flow {
     let is_stopped = hunter.first.summary.end == RunEnd::Stopped;
     let has_bound = is_stopped && hunter.runner.baseline.is_bounded() && !hunter.searches.has_tried_beginning;
@@ -73,7 +73,7 @@ pub(super) fn try_candidates(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// The baseline runs make a search more exact. A test with a price gets them only when it needs them, or has other processes or connections.
+/// Makes the default-schedule runs, which sharpen a search. A test with a budget share defers them unless it has children or connections.
 pub(super) fn afford_baseline(hunter: &mut Hunter<'_>) -> Flow {
     let is_closed = hunter.runner.baseline.is_closed();
     let can_wait = hunter.purse.left().is_some() && is_closed;
@@ -87,7 +87,7 @@ pub(super) fn afford_baseline(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// Threads that tick quickly would use up any bound before a program's periodic work is due.
+/// Makes a probe run that favours long waits. Threads that tick quickly would otherwise use up any bound before periodic work is due.
 fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
     let item = Item::Detect {
         scope: Scope::Probe,
@@ -98,7 +98,7 @@ fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
     run_alone(hunter, item)
 }
 
-/// A stress loop shows its edges in its first rounds, so those get every kind of run.
+/// Searches only the beginning of a long run, with every kind of run, since a stress loop shows its edges in its first iterations.
 fn search_beginning(hunter: &mut Hunter<'_>) -> Flow {
     let (runner, first) = (&hunter.runner, &hunter.first);
     let (is_long, is_costly) = (first.summary.is_long(), first.is_costly());
@@ -137,8 +137,8 @@ fn search_beginning(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// A share could end before the beginning's optional runs do. So once that has tested its edges, the `whole` runs for later edges
-/// get as much as it has cost.
+/// Tests edges that occur after a run's beginning, with runs that each cost `whole`. The budget could end during the beginning's optional
+/// runs, so once the beginning's edges are tested, these runs may spend as much as the beginning has.
 fn test_late_edges(hunter: &mut Hunter<'_>, whole: Cost) -> Flow {
     let is_due = |late: Cost, beginning: &Planner| late.saturating_add(whole) <= beginning.spent();
     let can_end = hunter.purse.left().is_some() && hunter.first.summary.end == RunEnd::Passed;
@@ -180,8 +180,8 @@ fn plan(hunter: &mut Hunter<'_>, reach: Reach, scope: Scope, first: &RunSummary)
     }
 }
 
-/// Closes the purse of a test that shows the finding of another test. A search would mostly find consequences of that bug, so it
-/// waits for the fix.
+/// Closes the budget of a test that shows another test's finding, and returns whether it is closed. A search would mostly find consequences
+/// of that bug, so it waits for the fix.
 fn ends_at_known_finding(hunter: &mut Hunter<'_>) -> bool {
     if hunter.purse.left().is_some() && hunter.proofs.shows_known && hunter.ledger.fails_test() {
         hunter.purse.close();
@@ -189,7 +189,7 @@ fn ends_at_known_finding(hunter: &mut Hunter<'_>) -> bool {
     hunter.purse.is_closed()
 }
 
-/// Does the planner's next batch. Returns false if there is none.
+/// Executes the planner's next batch of runs, or a minimisation that is due. Returns false if no work is left.
 fn take_turn(hunter: &mut Hunter<'_>) -> Flow<bool> {
     stalls::examine(hunter)?;
     hunter.go_on(false, "confirming")?;
@@ -233,14 +233,14 @@ fn minimise(hunter: &mut Hunter<'_>, allowance: Allowance) -> Flow {
     prove(hunter)
 }
 
-/// Runs beyond a complete search leave time for the report.
+/// Whether the search is complete and the deadline so near that optional runs would leave no time for the report.
 fn is_late(hunter: &Hunter<'_>) -> bool {
     let reserve = reserve(hunter.runner.budget().unwrap_or_default());
     let is_late = |deadline| Instant::now() + reserve >= deadline;
     hunter.searches.planner.is_finished() && hunter.runner.deadlines.current.is_some_and(is_late)
 }
 
-/// Does an item that belongs to no search.
+/// Executes a single work item that belongs to none of the planner's searches, if the budget allows it.
 fn run_alone(hunter: &mut Hunter<'_>, item: Item) -> Flow {
     if !hunter.purse.affords(hunter.first.summary.counts.plain_cost()) {
         return Ok(());

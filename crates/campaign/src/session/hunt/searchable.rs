@@ -1,4 +1,4 @@
-//! Which searches and proofs a program allows. Those that unseen code prevents are named, so that none is left out in silence.
+//! Decides which searches and proofs a program allows. Those that uninstrumented code prevents are reported, never silently skipped.
 
 use super::hunter::Hunter;
 use crate::predict::candidate::Candidate;
@@ -8,10 +8,10 @@ use deadheat_report::executions::Shortfall;
 use deadheat_report::unproven::{DisabledSearch, SearchKind};
 use deadheat_wire::python::INTERPRETER;
 
-/// The most statements of a program in which all of them can be scheduling points.
+/// The maximum number of statements that a program may have for all of them to be used as scheduling points.
 pub(super) const FEW_STATEMENTS: usize = 2048;
 
-/// What a search needs to know when it begins.
+/// The properties of the program that the planner needs in order to choose its searches.
 pub(super) fn traits(hunter: &Hunter<'_>) -> Traits {
     let sites = &hunter.phase.sites;
     let frees = sites.frees() || sites.has_calls();
@@ -42,7 +42,7 @@ pub(super) fn library_may_order(hunter: &Hunter<'_>, candidate: &Candidate) -> b
     !candidate.precise && !candidate.is_ordered && has_libraries(hunter)
 }
 
-/// Whether the hunt looks for runs that end otherwise than the baseline runs, which pass.
+/// Whether the hunt looks for runs whose outcome differs from that of the default-schedule runs, which must not all fail.
 fn can_differ(hunter: &Hunter<'_>) -> bool {
     let baseline = &hunter.runner.baseline;
     hunter.depth.varies_schedules && baseline.always_fails().is_none() && !baseline.has_one_schedule()
@@ -52,17 +52,17 @@ fn wants_stale_reads(hunter: &Hunter<'_>) -> bool {
     hunter.options.memory_model != MemoryModel::Sc && can_differ(hunter) && hunter.phase.sites.has_weak_atomics()
 }
 
-/// The code that may order two accesses unseen, so that only a meeting proves a race.
+/// Names the code that may order two accesses undetected. With such code, only pausing both threads at the accesses proves a race.
 pub(super) fn hidden_order(hunter: &Hunter<'_>) -> Vec<String> {
     [hunter.phase.sites.untracked_code(), hunter.phase.limits.unknown_order()].concat()
 }
 
-/// What may be a barrier at any time, so that no run has stale reads.
+/// Names the code that may act as an undetected memory barrier at any time, which rules out runs with stale reads.
 fn hidden_barriers(hunter: &Hunter<'_>) -> Vec<String> {
     [hunter.phase.sites.hidden_barriers(), outsiders(hunter)].concat()
 }
 
-/// The other processes and the interpreter, beside which no wake-up is varied.
+/// Names the child process, client or interpreter that runs beside the program. If there is any, wake-ups are not varied.
 fn outsiders(hunter: &Hunter<'_>) -> Vec<String> {
     let (stage, ended) = (&hunter.runner.stage, hunter.runner.baseline.run.records.ended.as_ref());
     let mut places = Vec::from_iter(ended.filter(|ended| ended.others).map(|_| "a child process".into()));
@@ -71,7 +71,7 @@ fn outsiders(hunter: &Hunter<'_>) -> Vec<String> {
     places
 }
 
-/// Why the executions cannot be enumerated, if that is known before any run for it.
+/// The reason why the exhaustive search cannot enumerate this program's executions, if one is known before that search starts.
 pub(super) fn cannot_enumerate(hunter: &Hunter<'_>) -> Option<Shortfall> {
     let baseline = &hunter.runner.baseline;
     match () {
@@ -84,7 +84,7 @@ pub(super) fn cannot_enumerate(hunter: &Hunter<'_>) -> Option<Shortfall> {
     }
 }
 
-/// The kinds of search that had to stay off.
+/// The kinds of search that had to be disabled, each with the code that prevents it.
 pub(super) fn disabled_searches(hunter: &Hunter<'_>) -> Vec<DisabledSearch> {
     let mut disabled = Vec::new();
     let mut add = |search, places: Vec<String>| {

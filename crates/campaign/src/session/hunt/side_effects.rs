@@ -1,10 +1,10 @@
-//! Whether earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
+//! Detects whether side effects of earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
 
 use super::hunter::Hunter;
 use deadheat_confirm::Isolation;
 use deadheat_confirm::records::Helpers;
 
-/// A file that runs change for each other, and that no command resets.
+/// The path of a file through which one run affects later runs, if there is one and no setup command resets it.
 pub(super) fn unreset_file<'h>(hunter: &'h Hunter<'_>) -> Option<&'h str> {
     let previous = || hunter.options.previous_run.as_ref()?.shared_file.as_deref();
     hunter
@@ -15,7 +15,7 @@ pub(super) fn unreset_file<'h>(hunter: &'h Hunter<'_>) -> Option<&'h str> {
         .filter(|_| hunter.options.setup.is_none())
 }
 
-/// Whether runs change files for each other, so that one which is cut short would leave some behind.
+/// Whether runs change files that later runs see, so that a run which is cut short would leave files behind.
 pub(super) fn shares_files(hunter: &Hunter<'_>) -> bool {
     hunter.runner.stage.shared_file().is_some()
         || hunter.runner.baseline.run.records.shared_file.is_some()
@@ -37,7 +37,7 @@ pub(super) fn is_disturbed(hunter: &Hunter<'_>) -> bool {
     differs_from_previous || shares && !hunter.runner.baseline.is_steady() || suspected_helper(hunter).is_some()
 }
 
-/// The first child process without control, if its run may have changed the files that later runs start from.
+/// The name of the first uninstrumented child process, if its run may have changed the files that later runs start from.
 pub(super) fn suspected_helper(hunter: &Hunter<'_>) -> Option<String> {
     let last = &hunter.runner.baseline.run.records;
     // Overlays hide nearly all that a child writes, so there its timing is the likelier cause of other schedules.

@@ -1,4 +1,4 @@
-//! Decides whether a check that failed after a long stall is a timing assumption of the test, or a bug.
+//! Decides whether a check that failed after a thread was delayed for long (a stall) is a timing assumption of the test, or a bug.
 //!
 //! As soon as such a failure is seen, its run is reduced to the shortest stall, and random schedules with stalls limited look for it
 //! again. If either shows it without a long stall, it is a bug. It is one too if the program [tolerates the
@@ -17,7 +17,7 @@ use deadheat_confirm::sign::Sign;
 use deadheat_confirm::{Case, Outcome, ProvenFailure, RunError, failed_checks};
 use deadheat_planner::{Allowance, Batch, Context, Cost, RandomSearch, RunSummary, SAMPLE, Scope};
 
-/// The stalls with examples that no proof has tried, and that pass the test.
+/// The ledger indices of the failures after a stall (a long delay of a thread) that have untried example runs and satisfy `test`.
 fn with_examples(hunter: &Hunter<'_>, test: impl Fn(&Claim<Seen>) -> bool) -> Vec<usize> {
     let is_due = |claim: &Claim<Seen>| {
         let sighting = &claim.about.sighting;
@@ -27,15 +27,15 @@ fn with_examples(hunter: &Hunter<'_>, test: impl Fn(&Claim<Seen>) -> bool) -> Ve
     Vec::from_iter((0..signs.len()).filter(|index| is_due(&signs[*index])))
 }
 
-/// The allowance for examining a stall with runs of this cost, if the usual one is `most`. Hundreds of a suite's tests may make the same
-/// assumption, so each of the two steps gets half of the test's share.
+/// The run budget for examining a failure after a stall, given the `cost` of a run and the usual budget `most`. Hundreds of a suite's tests
+/// may make the same timing assumption, so each of the two steps gets half of the test's budget share.
 fn allowance(hunter: &Hunter<'_>, cost: Cost, most: Allowance) -> Allowance {
     let Some(share) = hunter.runner.share else { return most };
     let runs = [Allowance::of(share / 2, cost), Allowance::usual(cost), most].map(Allowance::runs);
     Allowance::Limited(runs.into_iter().fold(u32::MAX, u32::min))
 }
 
-/// Examines the stalls that searches have shown for the first time. The share pays for that, unless one is a bug.
+/// Examines new failures that followed a stall (a long delay of a thread). The test's budget share pays, unless one is a bug.
 pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
     hunter.as_proof(|hunter| {
         loop {
@@ -75,7 +75,7 @@ pub(super) fn examine(hunter: &mut Hunter<'_>) -> Flow {
     })
 }
 
-/// Examines the examples that later runs have added, at the end of a hunt.
+/// At the end of a hunt, examines the runs that failed after a stall (a long delay of a thread) and were not examined yet.
 pub(super) fn conclude(hunter: &mut Hunter<'_>, most: Allowance) -> Result<(), RunError> {
     let is_undecided = |claim: &Claim<Seen>| {
         let is_assumption = claim.state() == State::Proven && claim.about.reported == Reported::Assumption;
@@ -93,7 +93,7 @@ pub(super) fn conclude(hunter: &mut Hunter<'_>, most: Allowance) -> Result<(), R
     Ok(())
 }
 
-/// Links the assumptions whose failure is known to be a bug to the claim of that bug, and those of one check to each other.
+/// Attributes each timing assumption whose failure is a known bug to that bug's claim, and merges assumptions about the same check.
 pub(super) fn link_to_bugs(hunter: &mut Hunter<'_>) {
     for index in 0..hunter.ledger.signs.len() {
         let seen = &hunter.ledger.signs[index].about;
@@ -123,7 +123,7 @@ pub(super) fn link_to_bugs(hunter: &mut Hunter<'_>) {
     link_unproven_ends(hunter);
 }
 
-/// Links the unproven failures that follow the failed check of an assumption to that. A jump out of a worker need not end the same way twice.
+/// Attributes unproven failures to the timing assumption whose failed check they follow. A jump out of a worker need not repeat.
 fn link_unproven_ends(hunter: &mut Hunter<'_>) {
     let signs = &mut hunter.ledger.signs;
     let check = |claim: &Claim<Seen>| failed_checks::announced(&claim.about.example()?.run).into_iter().next();
@@ -141,8 +141,8 @@ fn link_unproven_ends(hunter: &mut Hunter<'_>) {
     }
 }
 
-/// Decides the races whose proofs have failed a check after a long stall. A race follows from that assumption if it comes after the
-/// message of the check, and no run with short stalls shows it.
+/// Classifies the races whose proof runs failed a check after a long stall of a thread. A race is attributed to that timing assumption if
+/// it occurs after the check's message, and no run with short stalls shows it.
 pub(super) fn examine_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     for index in 0..hunter.ledger.races.len() {
         let claim = &hunter.ledger.races[index];
@@ -175,7 +175,7 @@ pub(super) fn examine_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     examine_unrepeated_races(hunter)
 }
 
-/// The same for the unordered races without a proof, since what follows a jump out of a worker need not repeat.
+/// Attributes unproven, unordered races to a timing assumption unless short stalls show them. A jump out of a worker need not repeat.
 fn examine_unrepeated_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let assumption = hunter.ledger.signs.iter().enumerate().find_map(|(index, claim)| {
         let failure = claim
@@ -205,7 +205,7 @@ fn examine_unrepeated_races(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Makes an assumption of a stall whose search has shown no bug.
+/// Classifies a failure after a stall as a timing assumption, once its search has shown no bug. Without a proof, it is excused.
 fn decide(hunter: &mut Hunter<'_>, index: usize) {
     let claim = &mut hunter.ledger.signs[index];
     if matches!(claim.state(), State::Open | State::Excused(Excuse::LongStall)) {
@@ -214,7 +214,7 @@ fn decide(hunter: &mut Hunter<'_>, index: usize) {
     }
 }
 
-/// Reduces the new examples of a stall to the shortest one. That may decide its claim.
+/// Reduces the new runs that failed after a stall to the one with the shortest stall. This may resolve the claim at `index`.
 fn shorten(hunter: &mut Hunter<'_>, index: usize, most: Allowance) -> Result<(), RunError> {
     let seen = &mut hunter.ledger.signs[index].about;
     let (examples, end) = (seen.take_examples(), seen.sighting.sign.end().cloned());

@@ -25,24 +25,24 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// What a hunt starts from.
+/// The state that a hunt receives from its session when it starts.
 pub(in crate::session) struct Given<'a> {
-    /// The search to continue.
+    /// The record of an earlier search, which this hunt continues.
     pub journal: Journal,
     pub footprints: &'a Footprints,
     pub suite: Option<InSuite<'a>>,
 }
 
-/// What a suite gives to the hunt of one test.
+/// The state and limits that a test suite passes to the hunt of one test.
 pub(in crate::session) struct InSuite<'a> {
     pub host: Arc<Host>,
     /// The test's first run, if it can be used.
     pub first: Option<Detection>,
-    /// An earlier search still holds, so only that run is examined.
+    /// The result of an earlier search is still valid, so only the test's first run is examined.
     pub is_reused: bool,
-    /// The end of the total budget. Only that stops the first run and the proofs.
+    /// The end of the suite's total budget, which is the only deadline that stops the first run and the proofs.
     pub deadline: Option<Instant>,
-    /// What its search may cost, if it has a price.
+    /// The test's share of the suite's default budget: the maximum estimated cost of its search. None if no such budget applies.
     pub share: Option<Cost>,
     pub codes: &'a EdgeCodes<'a>,
     /// The hashes of the functions at the edges of the test's last search. Other edges are tested first.
@@ -51,29 +51,29 @@ pub(in crate::session) struct InSuite<'a> {
     pub known: HashSet<String>,
 }
 
-/// What a hunt leaves for other tests and for the cache.
+/// The results of a hunt that other tests and the cache use.
 #[derive(Debug, Default)]
 pub(in crate::session) struct Searched {
-    /// The budget, an interrupt or a time limit kept it from doing all its work.
+    /// The budget, an interrupt or a time limit kept the hunt from doing all its work.
     pub was_cut: bool,
-    /// It made no run of its own, so it has nothing to add to the cache.
+    /// The hunt made no run of its own, so it has nothing to add to the cache.
     pub is_empty: bool,
     pub journal: Option<Journal>,
-    /// Of all its runs. It is made only for a suite, or if the hunt was cut.
+    /// The combined footprint (what the runs depended on) of the hunt's runs. Computed only in a suite, or if the hunt was cut short.
     pub footprint: Option<Footprint>,
-    /// The hashes of the functions at its edges.
+    /// The hashes of the functions at the edges between threads that the hunt has seen.
     pub functions: Vec<u64>,
-    /// What its search has cost.
+    /// The estimated cost that the hunt's search has spent.
     pub spent: Cost,
-    /// What it was allowed to cost, unless something else has ended it.
+    /// The cost that the search was allowed. None if it had no such limit, or if something else cut it short.
     pub share: Option<Cost>,
-    /// The records of its first run, if that has described generated tests.
+    /// The records of the hunt's first run, if that run described generated tests.
     pub generated: Option<deadheat_confirm::Records>,
     /// When the hunt of a suite's test proved its first real finding, and the number of schedules that it had checked by then.
     pub first_finding: Option<(Instant, u32)>,
 }
 
-/// Hunts in one program with one input.
+/// Runs one hunt, for one program with one input.
 pub(in crate::session) fn hunt_one(
     mut program: Program,
     options: &Options,
@@ -220,7 +220,7 @@ fn settings(options: &Options, tries: u32) -> Settings {
     }
 }
 
-/// Adds the times to a hunt's report, and collects what it leaves for other hunts.
+/// Adds the timings to a hunt's report, and collects the results that other hunts and the cache use.
 fn hand_over(
     hunter: Hunter<'_>,
     (mut hunt, coverage): (Hunt, &Coverage),

@@ -1,6 +1,6 @@
 //! Takes the suppressed entries out of a report, with the failures that a suppressed race causes.
 //!
-//! A suppressed race is tried only here, and only if the hunt has a failure that it may have caused.
+//! A suppressed race gets directed runs only here, and only if the hunt has a failure that the race may have caused.
 
 use super::archive::Entry;
 use super::claim::{Excuse, State};
@@ -14,11 +14,11 @@ use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_model::Verdict;
 use deadheat_report::{Finding, cause};
 
-/// The suppressed races that are proven, each with its rule.
+/// The suppressed races that are proven, each with the suppression rule that matches it.
 #[derive(Default)]
 pub(super) struct SuppressedRaces(Vec<(Finding, String)>);
 
-/// The predicted races that a rule has excused.
+/// The race candidates that a suppression rule has excluded from proofs.
 pub(super) fn candidates<'h>(hunter: &'h Hunter<'_>) -> Vec<&'h Candidate> {
     let excused =
         (hunter.ledger.races.iter()).filter(|claim| claim.decided == Some(State::Excused(Excuse::Suppressed)));
@@ -28,7 +28,7 @@ pub(super) fn candidates<'h>(hunter: &'h Hunter<'_>) -> Vec<&'h Candidate> {
 }
 
 impl SuppressedRaces {
-    /// Takes the suppressed entries out. A proof may have other stacks than were predicted, so each is matched again.
+    /// Removes the suppressed entries from `entries`. A proof may have other stacks than were predicted, so each is matched again.
     pub fn take_from(hunter: &mut Hunter<'_>, names: &mut Names<'_>, entries: &mut Vec<Entry>) -> SuppressedRaces {
         let mut races = SuppressedRaces::default();
         entries.retain(|(finding, _)| !races.suppress(hunter, finding));
@@ -39,7 +39,7 @@ impl SuppressedRaces {
         races
     }
 
-    /// Whether a rule suppresses a finding.
+    /// Whether a suppression rule matches `finding`. If it is a proven race, it is also added to this list.
     pub fn suppress(&mut self, hunter: &mut Hunter<'_>, finding: &Finding) -> bool {
         let rule = hunter.ledger.suppresses(finding);
         let is_race = finding.verdict > Verdict::Suspected && !finding.accesses.is_empty();
@@ -51,7 +51,7 @@ impl SuppressedRaces {
         rule.is_some()
     }
 
-    /// Whether one of the races causes this failure. It is then counted under that race's rule.
+    /// Whether one of the suppressed races causes this failure. If so, the failure is counted under that race's suppression rule.
     pub fn explain(&self, hunter: &mut Hunter<'_>, failure: &Finding) -> bool {
         let causes = |(race, _): &&(Finding, String)| {
             // An exit status says nothing about its cause. A lost update needs a switch inside the racing statement,

@@ -1,4 +1,4 @@
-//! The figures of a hunt, and whether it is complete. That follows from the claims and from the coverage of the searches.
+//! Computes the statistics of a hunt and whether it is complete, from the ledger's claims and the coverage of the searches.
 
 use super::claim::{Excuse, Reported, State};
 use super::conclusion::Coverage;
@@ -21,7 +21,7 @@ use deadheat_report::executions::{Executions, Shortfall};
 use deadheat_report::stats::Stats;
 use deadheat_report::{Finding, Remaining, RunRecord, Stop, cause};
 
-/// An effort as reports name it.
+/// Converts the planner's effort level into the type that reports use.
 pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
     match effort {
         Effort::Quick => completeness::Effort::Quick,
@@ -31,7 +31,7 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
     }
 }
 
-/// The figures of a hunt. `is_done` says whether it has done all that its recipe asks for.
+/// Computes the statistics of a hunt. `is_done` says whether it has done all the work that this kind of hunt requires.
 pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn(&Stats) -> bool) -> Stats {
     let (ledger, runner, progress) = (&hunter.ledger, &hunter.runner, &coverage.progress);
     let races = || {
@@ -95,7 +95,7 @@ pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn
     stats
 }
 
-/// Says whether the hunt is complete, and what is left if not.
+/// Records in `stats` whether the hunt is complete, and if not, which work remains.
 pub(super) fn give(hunter: &mut Hunter<'_>, coverage: &Coverage, findings: &[Finding], stats: &mut Stats) {
     let earlier_unproven = hunter.ledger.close(findings);
     let (runner, ledger) = (&hunter.runner, &hunter.ledger);
@@ -129,7 +129,7 @@ pub(super) fn give(hunter: &mut Hunter<'_>, coverage: &Coverage, findings: &[Fin
     (stats.effort, stats.disabled) = (Some(reported(options.effort)), disabled_searches(hunter));
 }
 
-/// What the searches and the runs leave undone, beside what the claims do.
+/// The reasons why the searches and runs are incomplete, in addition to the reasons that come from unresolved claims (`of_claims`).
 fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Remaining]) -> Vec<Remaining> {
     let (runner, limits) = (&hunter.runner, &hunter.phase.limits);
     let (baseline, is_interrupted) = (&runner.baseline, runner.stage.interrupted());
@@ -170,7 +170,7 @@ fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Re
     )
 }
 
-/// What the exhaustive search has covered.
+/// Summarises what the exhaustive search has covered, and why it is incomplete if it is.
 fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, has_findings: bool) -> Executions {
     let (made, options) = (progress.copied().unwrap_or_default(), hunter.options);
     let has_failed = has_findings || made.failed > 0 || hunter.runner.baseline.fails_natively().is_some();
@@ -230,7 +230,7 @@ fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
     failures.map(|claim| claim.about.sighting.first_run.max(1)).min()
 }
 
-/// The result of a hunt. `is_assigned` says which candidates later inputs need not try alone again.
+/// Assembles the result of a hunt. `is_assigned` says which candidates need no directed runs of their own with later inputs.
 pub(super) fn result(
     hunter: &mut Hunter<'_>,
     progress: &Progress,

@@ -10,7 +10,8 @@ use deadheat_model::Verdict;
 use deadheat_planner::Effort;
 use std::time::Instant;
 
-/// A hunt that only proves what the `probe` has shown, and the time of its first proof, if it has one. That is announced and stored at once.
+/// Runs a hunt that only proves what `probe`, a run of the test's beginning, has shown. If it proves a finding, which is reported and
+/// stored at once, returns the hunt and the time of its first proof.
 pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: Detection) -> Option<(Hunt, Instant)> {
     let options = Options {
         extent: Extent::Beginning,

@@ -1,4 +1,4 @@
-//! Properties of the ledger under random sequences of simulated runs.
+//! Property tests of the ledger, which tracks a hunt's possible findings, with random sequences of simulated runs.
 
 use super::*;
 use deadheat_confirm::log::Log;
@@ -9,7 +9,7 @@ use deadheat_model::{MisuseKind, ThreadId};
 use deadheat_wire::record::Misuse;
 use proptest::prelude::*;
 
-/// A run that passes, fails, or is overdue, perhaps with a misuse or a hazard.
+/// Generates a run that passes, fails or is overdue, and may also record a thread leak or an unlock of an unlocked lock.
 fn run() -> impl Strategy<Value = Run> {
     let kinds = prop::sample::select(vec![MisuseKind::ThreadLeak, MisuseKind::UnlockUnlocked]);
     let misuse = prop::option::weighted(0.3, (kinds, 0..3u64));

@@ -1,7 +1,7 @@
-//! Makes claims of the warnings of the static stage.
+//! Adds the race warnings of the static analysis to the ledger as claims, so that runs can try to prove them.
 //!
-//! A warning names two places in the source. All copies of the sites there are the targets of tries like those of a predicted pair,
-//! and it is proven on the same grounds. A warning that the detector has predicted too is left to that candidate.
+//! A warning names two source locations. Directed runs target all copies of the instrumented accesses there, and prove the warning by the
+//! same rules as a predicted pair. A warning that the dynamic detector has predicted too is left to that candidate.
 
 use crate::predict::candidate::Candidate;
 use crate::program::site_index::SiteIndex;
@@ -15,7 +15,7 @@ use deadheat_report::notice::StaticWarnings;
 use deadheat_wire::plan::Targets;
 use std::collections::{HashMap, HashSet};
 
-/// The statements at each file and line.
+/// An index of the instrumented statements by source file and line.
 struct Places<'a>(HashMap<(&'a str, u32), Vec<&'a Statement>>);
 
 impl<'a> Places<'a> {
@@ -30,7 +30,7 @@ impl<'a> Places<'a> {
         Places(places)
     }
 
-    /// The statements that make an access: those at its column, or else those on its line.
+    /// The statements that can perform `access`: those at its exact column, or else all matching ones on its line.
     fn making(&self, access: &Access) -> Vec<&'a Statement> {
         let on_line = self.0.get(&(&*access.file, access.line)).into_iter().flatten();
         let makes: Vec<&Statement> = on_line.copied().filter(|s| makes(s.kind, access)).collect();
@@ -48,7 +48,7 @@ fn makes(kind: SiteKind, access: &Access) -> bool {
     does && kind.is_atomic() == access.atomic
 }
 
-/// Adds the warnings, unless that was done.
+/// Adds the static analysis's race warnings to the hunt's ledger. Does nothing if they were already added.
 pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
     if hunter.options.warnings.is_empty() || hunter.proofs.warnings.is_some() {
         return;
@@ -90,7 +90,7 @@ pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
     hunter.proofs.warnings = Some((counts, without_sites));
 }
 
-/// The candidate of the two statements that the proof of a warning has shown, with its case.
+/// Converts a proven static warning into a race candidate for the two statements that raced, with a copy of `case` aimed at them.
 pub(in crate::session::hunt) fn as_race(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
     let candidate = Candidate::shown_by(case, sites)?;
     let mut case = case.clone();
