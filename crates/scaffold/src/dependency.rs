@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, Value, value};
 
 const NAME: &str = "deadheat-api";
-/// The directory in the workspace's root that gets the copy.
+/// The directory in the workspace's root into which `deadheat-api` is copied.
 const PARENT: &str = "third-party";
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/api_files.rs"));
-/// `cargo fmt --all` visits path dependencies, and would apply the user's style to the copy.
+/// The `rustfmt.toml` of the copied crate. Without it, `cargo fmt --all`, which visits path dependencies, would reformat the copy.
 const RUSTFMT: &str = "disable_all_formatting = true\n";
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 pub struct Dependency {
-    /// The name by which the test refers to the crate.
+    /// The name by which the generated test refers to the `deadheat-api` crate.
     pub crate_name: String,
     pub edited_manifest: Option<PathBuf>,
     pub copied_api: Option<PathBuf>,
@@ -75,7 +75,7 @@ pub fn add(project: &Project, target: &str, changes: &mut Changes) -> Result<Dep
     Ok(dependency)
 }
 
-/// A path dependency inside a workspace becomes a member unless it is excluded.
+/// Adds the copy of `deadheat-api` to `workspace.exclude`, because a path dependency inside a workspace otherwise becomes a member.
 fn exclude(manifest: &mut DocumentMut, parent_exists: bool) -> Option<()> {
     let Some(workspace) = manifest.get_mut("workspace") else {
         return Some(());
@@ -121,7 +121,8 @@ fn declare_test(manifest: &mut DocumentMut, target: &str) -> Option<()> {
     Some(())
 }
 
-/// Applies `change`, which returns `None` if a key has an unexpected type. Line endings and a byte order mark are kept.
+/// Applies `change` to the manifest at `path`, and keeps its line endings and byte order mark. `change` returns `None` if a key has an
+/// unexpected type.
 fn edit(path: &Path, changes: &mut Changes, change: impl FnOnce(&mut DocumentMut) -> Option<()>) -> Result<(), Error> {
     let error = |reason| Error::Manifest {
         path: path.into(),

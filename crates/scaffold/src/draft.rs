@@ -1,4 +1,4 @@
-//! The text of a test, with the candidates for each line that the compiler has not rejected yet.
+//! The source text of a generated test while it is being written. Each line has alternatives, which are tried until one compiles.
 
 use crate::cargo::CompileError;
 use crate::omission::Object;
@@ -28,9 +28,9 @@ pub struct Draft {
     pub type_path: String,
     /// The crate name of `deadheat-api`.
     pub api: String,
-    /// The call that begins the test.
+    /// The source text of the call that begins the test's builder chain: `Test::new(..)` or `Test::pair(..)`.
     pub head: String,
-    /// The type whose methods are the outermost entries.
+    /// The type of the object that all threads share, if there is one. Its methods are the top-level entries.
     pub shared: Option<Key>,
     pub entries: Vec<Entry>,
 }
@@ -41,20 +41,20 @@ enum Form {
     Group {
         opening: String,
         variable: String,
-        /// The type whose methods are the entries.
+        /// The type whose methods the group's `entries` call.
         of_type: Option<Key>,
         entries: Vec<Entry>,
     },
 }
 
-/// One call in the chain.
+/// One call in the test's builder chain, such as `.op(..)`, with its alternative spellings.
 pub struct Entry {
     name: String,
-    /// The first is in use. If none is left, the entry is a comment.
+    /// The alternatives that the compiler has not rejected. The first is in use. If none is left, the entry is written as a comment.
     forms: VecDeque<Form>,
-    /// Why it is a comment, or why its first form was rejected.
+    /// Why the entry is written as a comment, or why the compiler rejected its first form.
     reason: Option<String>,
-    /// The first form, after it was rejected.
+    /// The first line of this entry that the compiler rejected. It is shown as a comment if no form compiles.
     attempt: Option<String>,
     /// The objects that the call returns. A comment names their methods, unless a group lists them.
     returned: Vec<Object>,
@@ -106,13 +106,13 @@ impl Entry {
         self
     }
 
-    /// Falls back on the candidates of `other`.
+    /// Appends the forms of `other`, to be tried if the compiler rejects all forms of this entry.
     pub fn or(mut self, other: Entry) -> Entry {
         self.forms.extend(other.forms);
         self
     }
 
-    /// Whether only the last resort is left, which discards the result.
+    /// Whether the entry has only its last fallback form left, which discards the result of the call.
     pub fn has_no_result(&self) -> bool {
         self.forms.len() == 1
     }
@@ -135,7 +135,7 @@ impl Entry {
 #[derive(Default)]
 pub struct Rendered {
     pub text: String,
-    /// For each line, the indices that lead to its entry. They are empty for a line outside the entries.
+    /// For each line of `text`, the path of indices through nested groups to its entry. It is empty for a line that is in no entry.
     positions: Vec<Vec<usize>>,
 }
 
@@ -238,7 +238,7 @@ fn collect_objects<'a>(entries: &'a [Entry], returned: &mut Vec<&'a Object>, lis
 }
 
 impl Draft {
-    /// The objects that operations return, and whose methods no group lists. Each is there once.
+    /// The objects that operations return and whose methods no group lists, without duplicates.
     fn unlisted_objects(&self) -> Vec<&Object> {
         let (mut returned, mut listed) = (Vec::new(), self.shared.iter().collect());
         collect_objects(&self.entries, &mut returned, &mut listed);
@@ -282,7 +282,7 @@ impl Draft {
         Rendered { text, positions }
     }
 
-    /// Moves each entry with an error to its next candidate. Returns false if an error is in no entry.
+    /// Switches each entry that has a compile error to its next alternative. Returns false if an error lies outside all entries.
     pub fn reject(&mut self, rendered: &Rendered, errors: &[CompileError]) -> bool {
         let mut rejected = BTreeMap::new();
         for error in errors {
@@ -307,7 +307,7 @@ impl Draft {
     }
 }
 
-/// `array_queue` for `ArrayQueue`, and `mpmc_queue` for `MPMCQueue`.
+/// Converts a type name to snake case: `ArrayQueue` becomes `array_queue`, and `MPMCQueue` becomes `mpmc_queue`.
 pub fn snake_case(name: &str) -> String {
     let (letters, mut text) = (name.chars().collect::<Vec<_>>(), String::new());
     for (index, letter) in letters.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Why no test was written.
+//! The errors that keep `cargo deadheat new-test` from writing a test.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,16 +7,16 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The argument is no path.
+    /// The type name that the user gave is not a valid Rust path.
     #[error("`{0}` is not the name of a type. Write `Queue` or `crate_name::module::Queue`, without generic arguments")]
     InvalidName(String),
-    /// The manifest has no package. These are the members of its workspace.
+    /// The manifest is a workspace without a package. The field lists the members of the workspace.
     #[error("the manifest is a workspace without a package. Choose the package for the test with -p: {}", .0.join(", "))]
     VirtualManifest(Vec<String>),
     /// The workspace has no member of this name.
     #[error("the workspace has no package `{name}`. Choose one with -p: {}", .members.join(", "))]
     UnknownPackage {
-        /// The name that was given.
+        /// The package name that the user gave.
         name: String,
         /// The members of the workspace.
         members: Vec<String>,
@@ -27,20 +27,20 @@ pub enum Error {
          A test can only use what a library exports with the default features. For a re-exported type, begin the path with the crate's name"
     )]
     UnknownType {
-        /// The name that was given.
+        /// The type name that the user gave.
         name: String,
         /// The package that was searched.
         package: String,
     },
-    /// Several types have the name.
+    /// Several types match the name that the user gave.
     #[error("`{name}` is ambiguous. Write one of: {}", .paths.join(", "))]
     AmbiguousType {
-        /// The name that was given.
+        /// The type name that the user gave.
         name: String,
-        /// A public path of each type.
+        /// A public path of each matching type.
         paths: Vec<String>,
     },
-    /// Nothing public makes a value of this type.
+    /// No usable public constructor of the type was found.
     #[error(
         "no constructor of `{0}` was found. It needs `Default`, or a safe public function with simple arguments that returns it, \
          alone or in a pair. If a method of another type returns it, name that type"
@@ -54,7 +54,7 @@ pub enum Error {
         /// The compiler's message.
         message: String,
     },
-    /// No method of this type became an operation.
+    /// No method of the type could be turned into an operation of the test.
     #[error(
         "`{0}` has no safe public method whose arguments can be filled in. Write this test by hand with `deadheat_api::Test`"
     )]
@@ -64,21 +64,21 @@ pub enum Error {
     Command {
         /// The program and its subcommand.
         command: String,
-        /// Its messages.
+        /// The messages that the failed command printed.
         output: String,
     },
     /// A manifest cannot be edited.
     #[error("cannot edit {}: {reason}", .path.display())]
     Manifest {
-        /// The manifest.
+        /// The path of the manifest.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Why the manifest cannot be edited.
         reason: String,
     },
     /// A file cannot be read or written.
     #[error("cannot access {}: {cause}", .path.display())]
     File {
-        /// The file.
+        /// The path of the file that cannot be accessed.
         path: PathBuf,
         /// The system's error.
         cause: io::Error,

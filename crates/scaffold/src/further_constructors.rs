@@ -6,7 +6,7 @@ use crate::draft::Entry;
 use crate::instance::Instance;
 use crate::signature::Type;
 
-/// Each further constructor takes a share of the search, so a test has at most this many.
+/// The maximum number of `.constructor` lines in a test. Each additional constructor takes a share of the search budget.
 const MAX_LINES: usize = 5;
 
 /// The type with aliases resolved and default arguments added, so that two spellings of it are equal.
@@ -17,7 +17,8 @@ fn resolved(catalog: &Catalog, output: &Type) -> Type {
     }
 }
 
-/// The name and the call for each smaller capacity. A channel with capacity 0 is a rendezvous, but other structures tend to reject it.
+/// The name and the call of each variant of `constructor` with a smaller capacity. Only channels get capacity 0, which makes a rendezvous;
+/// other structures tend to reject it.
 fn smaller(constructor: &Constructor) -> Vec<(String, String)> {
     let capacities: &[_] = match constructor.capacity {
         None => &[],
@@ -33,8 +34,8 @@ fn smaller(constructor: &Constructor) -> Vec<(String, String)> {
     capacities.iter().filter_map(named).collect()
 }
 
-/// The lines for smaller capacities of `first`, then for the `others`, and then for their smaller capacities while there is space.
-/// `function` turns a call into the function that the test passes.
+/// The `.constructor` lines of a test, up to `MAX_LINES`: `first` with smaller capacities, the `others`, and those with smaller capacities.
+/// Unused constructors become comments. `function` turns a call into the function that the test passes.
 pub fn entries(
     catalog: &Catalog,
     first: &Constructor,

@@ -10,14 +10,15 @@ use crate::signature::Type;
 /// The name of a guard in the closures of its operations.
 pub const VARIABLE: &str = "guard";
 
-/// An object with one of these traits is used through that trait, so keeping it for its other methods would test little.
+/// A returned object with one of these traits is not kept as a guard. It is used through that trait, so its other methods would test
+/// little.
 const DRIVEN_BY: &[&str] = &["Error", "Future", "Iterator", "Sink", "Stream"];
 
 /// How the result of a method becomes a guard.
 pub struct Acquisition<'a> {
-    /// The method of the builder.
+    /// The builder method that declares the operation: `guard`, or `try_guard` if acquiring can fail.
     pub kind: &'static str,
-    /// What follows the call.
+    /// The text to append to the call: `.ok()` to turn a `Result` into an `Option`, or nothing.
     pub suffix: &'static str,
     pub held: &'a Type,
 }
@@ -49,8 +50,8 @@ pub fn can_be_held(catalog: &Catalog, held: &Type) -> bool {
         })
 }
 
-/// A guard that dereferences takes itself under another name than `self`, as in `upgrade(guard: Self)`. This is the method that such a
-/// function stands for, if it consumes the guard. One that borrows it would unlock and lock in one call.
+/// Rewrites an associated function that consumes a guard, such as `upgrade(guard: Self)`, as a method. Guards that implement `Deref` use
+/// such functions in place of methods. One that only borrows the guard gives `None`: it would unlock and lock in one call.
 pub fn as_method(method: &Method, guard: &Instance) -> Option<Method> {
     let mut function = method.function.clone();
     let [(name, receiver), others @ ..] = &mut function.inputs[..] else {

@@ -5,7 +5,7 @@ use crate::rustdoc::{Definition, Item};
 use crate::signature::{Bindings, Function, Implementation, Key, Type, is_standard};
 use std::rc::Rc;
 
-/// Types can dereference to each other in a cycle.
+/// The maximum number of `Deref` steps that are followed to find methods. Types can dereference to each other in a cycle.
 const MAX_DEREFERENCES: usize = 3;
 
 pub struct Instance {
@@ -16,12 +16,12 @@ pub struct Instance {
 
 pub struct Method {
     pub function: Function,
-    /// The trait that declares it, or the type, if a call must name that.
+    /// The trait that declares the method, or its type, if a call must name it, as in `Trait::method(receiver)`.
     pub of_trait: Option<Key>,
 }
 
 impl Instance {
-    /// `None` for other types, and for those of the standard library.
+    /// Resolves a named struct, enum or type alias. Returns `None` for other types, and for those of the standard library.
     pub fn of(catalog: &Catalog, named: &Type) -> Option<Instance> {
         let Type::Named(key, arguments) = named else {
             return None;
@@ -58,7 +58,8 @@ impl Instance {
         }
     }
 
-    /// The blocks that apply to these arguments, with the values of their parameters. Bounds are left to the compiler.
+    /// The `impl` blocks that match this type's generic arguments, with the values of their parameters. Trait bounds are not checked here;
+    /// the compiler does that later.
     pub fn implementations(&self) -> impl Iterator<Item = (&Implementation, Bindings)> {
         self.definition().implementations.iter().filter_map(|block| {
             let mut bindings = Bindings::from([("Self".into(), self.full.clone())]);
@@ -86,7 +87,7 @@ impl Instance {
         self.implementation(of_trait)?.1.remove(name)
     }
 
-    /// Its [`Instance::methods`], and then those that it gets through `Deref`.
+    /// The type's own [`Instance::methods`], followed by those that it gets through `Deref`.
     pub fn callable_methods(&self, catalog: &Catalog) -> Vec<Method> {
         let dereferenced = |own: &Instance| Instance::of(catalog, &own.associated("Deref", "Target")?);
         let mut methods = self.methods(catalog);
@@ -101,7 +102,7 @@ impl Instance {
         methods
     }
 
-    /// The inherent functions, and then those of traits that the type's own crate defines.
+    /// The type's inherent functions, followed by those of the traits that its own crate defines.
     pub fn methods(&self, catalog: &Catalog) -> Vec<Method> {
         let Type::Named(own, _) = &self.full else {
             return Vec::new();

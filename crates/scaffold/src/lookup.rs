@@ -8,14 +8,14 @@ use crate::signature::Key;
 use std::fs;
 use std::path::Path;
 
-/// The segments of a path. There is at least one.
+/// The type path that the user gave, split into its segments. There is at least one.
 pub struct Query(Vec<String>);
 
 /// The type to test.
 pub struct Subject {
     pub path: Vec<String>,
     pub key: Key,
-    /// All that the same crate exports.
+    /// All public items of the crate that exports the type.
     pub exports: Vec<Export>,
 }
 
@@ -55,7 +55,8 @@ impl Query {
         }
     }
 
-    /// Searches the crate that the path begins with; or else the package's library, and then its dependencies.
+    /// Finds the named type. If its path begins with a crate's name, that crate is searched; otherwise the package's library, and then its
+    /// dependencies.
     pub fn find(&self, project: &Project, catalog: &Catalog) -> Result<Subject, Error> {
         let package = project.package();
         let own_name = package.library().map(|library| library.crate_name());
@@ -104,7 +105,8 @@ impl Query {
     }
 }
 
-/// The types whose paths end with `suffix`. If it starts at the crate's root, a type at exactly that path hides the others.
+/// The exported types whose paths end with `suffix`. With `is_from_root`, a type at exactly that path from the crate's root is the only
+/// result, if there is one.
 fn matches(
     catalog: &Catalog,
     (name, package): (&str, &Package),

@@ -1,4 +1,4 @@
-//! Finds the methods that no operation can reach, so that comments can name them.
+//! Finds the methods that a generated test cannot call, so that comments in the test can name them.
 
 use crate::catalog::Catalog;
 use crate::draft::Entry;
@@ -38,7 +38,7 @@ fn foreign_traits(instance: &Instance) -> BTreeSet<String> {
     names.collect()
 }
 
-/// Comments for what [`Instance::methods`] does not list.
+/// "Left out" comments for what [`Instance::methods`] omits: methods that need other generic arguments, and traits of other crates.
 pub fn unreached(catalog: &Catalog, instance: &Instance) -> Vec<Entry> {
     let mut known: BTreeSet<_> = instance
         .methods(catalog)
@@ -62,7 +62,8 @@ pub fn unreached(catalog: &Catalog, instance: &Instance) -> Vec<Entry> {
     entries
 }
 
-/// The objects in these results, including those inside tuples, standard wrappers, iterators and the variants of enums.
+/// The types with methods of their own among the return types `outputs`, including those inside tuples, standard wrappers, iterators and
+/// the variants of enums.
 pub fn objects<'a>(catalog: &Catalog, outputs: impl IntoIterator<Item = &'a Type>) -> Vec<Object> {
     let mut pending: Vec<_> = outputs.into_iter().cloned().collect();
     let (mut seen, mut objects) = (BTreeSet::new(), Vec::new());

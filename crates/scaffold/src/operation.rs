@@ -10,46 +10,46 @@ use crate::omission;
 use crate::result::{comparable, future_output, iterator_item, shows_value};
 use crate::signature::{Function, Key, Receiver, Type};
 
-/// Methods with these words in their names are about memory or configuration, and differ between equivalent runs.
+/// Methods with these words in their names are left out. They concern memory or configuration, and differ between equivalent runs.
 const TUNING: &[&str] = &[
     "capacity", "hasher", "hash", "shrink", "memory", "shard", "shards", "bucket", "policy", "config",
 ];
 
-/// Who has the receiver.
+/// Which threads can use the receiver of a method in the generated test, and where they get it.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Role {
-    /// All threads.
+    /// All threads share the receiver.
     Shared,
-    /// One thread, from the constructor.
+    /// One thread owns the receiver, which comes from the constructor, such as one end of a channel.
     End,
-    /// One thread, from a method.
+    /// One thread owns the receiver, which a method such as `subscribe` has returned.
     Derived,
-    /// One thread, which has borrowed it from another receiver.
+    /// One thread holds the receiver, which borrows from another receiver, as a lock guard does.
     Guard,
 }
 
 pub struct Writer<'a> {
     pub catalog: &'a Catalog<'a>,
     pub exports: &'a [Export],
-    /// These have lines or comments of their own.
+    /// The constructors of the test. They get lines or comments of their own, so they are skipped when methods are listed.
     pub constructors: Vec<&'a Constructor>,
 }
 
 /// A call of a method, in the closure of an operation.
 struct Call<'a> {
     function: &'a Function,
-    /// The name of its operation.
+    /// The name of the call's operation in the generated test.
     label: String,
-    /// Whether it passes a closure or a future that could fail.
+    /// Whether the call passes a closure or a future that could fail.
     is_fallible: bool,
     receiver: &'a str,
     expression: String,
-    /// The closure's second parameter, if it has one.
+    /// The closure's second parameter, which binds the generated arguments of the call. `None` if it needs none.
     pattern: Option<String>,
 }
 
 impl Call<'_> {
-    /// The text before the closure's body. `kind` is the method of the builder.
+    /// The source text of the operation up to its closure's body, such as `.op("pop", |queue| `. `kind` is the builder method.
     fn opening(&self, kind: &str, label: &str) -> String {
         let receiver = self.receiver;
         match &self.pattern {
@@ -79,7 +79,7 @@ struct Owner<'a> {
     methods: &'a [Method],
 }
 
-/// The last word of a type's name: `queue` for `ArrayQueue`.
+/// A variable name for a value of this type: the last word of the type's name, such as `queue` for `ArrayQueue`, or else `object`.
 pub fn variable(of_type: &Type) -> String {
     let name = snake_case(of_type.name());
     match name.rsplit('_').next() {
@@ -89,7 +89,7 @@ pub fn variable(of_type: &Type) -> String {
     }
 }
 
-/// The reserved words that have more than three letters, and the names that the test uses for other things.
+/// Words that cannot be variable names: Rust's keywords of more than three letters, and names that the test uses for other things.
 const KEYWORDS: &[&str] = &[
     "abstract", "async", "await", "become", "break", "const", "continue", "crate", "else", "enum", "extern", "false",
     "final", "impl", "loop", "macro", "match", "move", "override", "priv", "return", "self", "static", "struct",
@@ -98,7 +98,7 @@ const KEYWORDS: &[&str] = &[
 ];
 
 impl Writer<'_> {
-    /// The group that lists the methods of `of_type`. The call `opening` lacks only its last argument.
+    /// The group that lists the methods of `of_type`. `opening` is the text of the builder call without its last argument, the closure.
     pub fn group(&self, label: &str, opening: String, name: &str, of_type: &Type, entries: Vec<Entry>) -> Entry {
         let key = Instance::of(self.catalog, of_type).and_then(|instance| instance.key());
         Entry::group(label, opening, name, key, entries)
@@ -109,7 +109,7 @@ impl Writer<'_> {
         self.entries_beside(name, of_type, role, &[])
     }
 
-    /// The same for a handle whose state is also reported by `observers`, which are methods of another handle.
+    /// Like `entries`, but leaves out the methods named in `observers`, since another handle's methods already report the same state.
     fn entries_beside(&self, name: &str, of_type: &Type, role: Role, observers: &[&str]) -> Vec<Entry> {
         let Some(instance) = Instance::of(self.catalog, of_type) else {
             return Vec::new();
@@ -288,7 +288,7 @@ impl Writer<'_> {
         self.group(label, opening, guard::VARIABLE, held, entries)
     }
 
-    /// The operation that keeps the result of `call`. `plain` is the one that drops it at once.
+    /// The operation that keeps the result of `call` as a guard for further calls. `plain` is the operation that drops the result at once.
     fn guard(&self, call: &Call, plain: Entry) -> Vec<Entry> {
         let guard::Acquisition { kind, suffix, held } = guard::acquisition(&call.function.output);
         let group = |label: &str| {
@@ -319,7 +319,7 @@ impl Writer<'_> {
         self.group(name, opening, &handle, output, entries)
     }
 
-    /// What awaiting a call gives, if it returns a future.
+    /// The type that awaiting a call of `function` yields, if it returns a future.
     fn awaited(&self, function: &Function) -> Option<Type> {
         match function.is_async {
             true => Some(function.output.clone()),
@@ -363,7 +363,7 @@ impl Writer<'_> {
         })
     }
 
-    /// Whether the method gives a guard for its receiver, or an iterator of permits. An operation can keep neither.
+    /// Whether the method consumes its receiver and returns a guard, or returns an iterator of permits. An operation can keep neither.
     fn loses_guard(&self, function: &Function) -> bool {
         let output = self.awaited(function).unwrap_or_else(|| function.output.clone());
         let held = guard::acquisition(&output).held;
@@ -403,7 +403,7 @@ fn is_contended_lookup(owner: &Owner, function: &Function) -> bool {
         })
 }
 
-/// Whether the same can be done with a reference, as `recv_async` does for `into_recv_async`.
+/// Whether a consuming method has a variant that takes a reference, as `into_recv_async` has `recv_async`.
 fn has_borrowing_variant(owner: &Owner, function: &Function) -> bool {
     let stem = function.name.strip_prefix("into_");
     owner.methods.iter().any(|other| stem == Some(&other.function.name))

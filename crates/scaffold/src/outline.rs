@@ -9,7 +9,8 @@ use crate::lookup::Subject;
 use crate::operation::{Role, Writer, variable};
 use crate::signature::Type;
 
-/// Lists the operations of what `first` makes, and the `others` that make it too.
+/// Drafts a test of the object or pair of handles that the constructor `first` makes. The `others` are added as further constructors if
+/// they make the same type.
 pub fn draft(catalog: &Catalog, subject: &Subject, first: &Constructor, others: &[&Constructor], api: &str) -> Draft {
     let writer = Writer {
         catalog,

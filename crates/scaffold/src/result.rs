@@ -6,19 +6,19 @@ use crate::catalog::Catalog;
 use crate::instance::Instance;
 use crate::signature::Type;
 
-/// Types can contain themselves through `Deref` and `Iterator`.
+/// The maximum depth to which a result type is examined. Types can contain themselves through `Deref` and `Iterator`.
 const MAX_DEPTH: usize = 5;
 
-/// An owned iterator with more methods of its own than this is taken for a handle.
+/// An owned iterator with more methods of its own than this is treated as a handle, such as a receiver, and not as an iterator.
 const MAX_ITERATOR_METHODS: usize = 5;
 
-/// How a value is made comparable.
+/// How the result of a call is turned into a value that can be compared between runs.
 enum View {
-    /// As it is.
+    /// The value is compared unchanged.
     Plain,
-    /// By this expression, in which `$` is the value.
+    /// The value is converted by this expression, in which `$` stands for the value.
     Through(String),
-    /// Only its presence counts.
+    /// The contents of the value cannot be compared, only whether it is present, as in `Some` or `Ok`.
     Opaque,
 }
 
@@ -28,7 +28,7 @@ fn bound_output(bounded: &Type, names: &[&str]) -> Option<Type> {
     Some(bound.output.clone().unwrap_or(Type::Other))
 }
 
-/// What awaiting this type gives, if it is a future.
+/// The type that awaiting `output` yields, if `output` is a future.
 pub fn future_output(catalog: &Catalog, output: &Type) -> Option<Type> {
     if let Some(("Pin" | "Box", [inner])) = output.standard() {
         return future_output(catalog, inner);
@@ -125,7 +125,7 @@ pub fn is_plain(catalog: &Catalog, output: &Type) -> bool {
     matches!(view(catalog, output, 0), View::Plain)
 }
 
-/// Whether more of this type can be compared than its presence.
+/// Whether the contents of a value of this type can be compared between runs, and not only whether the value is present.
 pub fn shows_value(catalog: &Catalog, output: &Type) -> bool {
     !matches!(view(catalog, output, 0), View::Opaque)
 }

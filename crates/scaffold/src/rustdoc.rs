@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// The documentation of one crate.
+/// Rustdoc's JSON output for one crate.
 pub struct Documentation(Value);
 
 pub fn run(project: &Project, build: &Build, package: &Package) -> Result<Documentation, Error> {
@@ -81,11 +81,11 @@ pub struct Definition {
     pub implementations: Vec<Implementation>,
 }
 
-/// What a module makes public.
+/// One public entry of a module: a named item, or a glob re-export.
 pub enum Entry {
     /// An item or a module under this name.
     Named(String, Key),
-    /// All entries of this module.
+    /// A glob re-export of all entries of the module with this key.
     Glob(Key),
 }
 
@@ -115,7 +115,7 @@ impl Documentation {
         &self.0[table][id.as_str().map_or_else(|| id.to_string(), String::from)]
     }
 
-    /// Private modules have no path, so an id stands in for it.
+    /// The path at which the item with this id is defined. Private modules have no path, so the crate's name and the id are used instead.
     fn key(&self, id: &Value) -> Key {
         let path = &self.lookup("paths", id)["path"];
         match path.is_null() {
@@ -124,7 +124,7 @@ impl Documentation {
         }
     }
 
-    /// The modules, types, traits and free functions.
+    /// The crate's modules, types, traits and free functions, each with the path of its definition.
     pub fn items(&self) -> impl Iterator<Item = (Key, Item)> {
         let items = self.0["index"].as_object().into_iter().flat_map(|index| index.values());
         items.filter(|item| item["crate_id"] == 0).filter_map(|item| {

@@ -32,7 +32,7 @@ pub enum Type {
 pub struct Bound {
     /// The name of the trait, without its module.
     pub name: String,
-    /// Generic arguments, or the inputs of a closure.
+    /// The generic arguments of the trait, or the parameter types of a closure trait.
     pub arguments: Vec<Type>,
     /// The result of a closure, or an associated type such as `Item`.
     pub output: Option<Type>,
@@ -73,7 +73,7 @@ pub enum Receiver {
     Shared,
     Exclusive,
     Owned,
-    /// Such as `Pin<&mut Self>`.
+    /// The method takes `self` inside a standard wrapper, such as `Pin<&mut Self>`.
     Wrapped,
 }
 
@@ -175,17 +175,17 @@ impl Function {
         })
     }
 
-    /// Whether one of the words of its name is among `words`.
+    /// Whether one of the words of the function's snake case name is among `words`.
     pub fn has_word(&self, words: &[&str]) -> bool {
         has_word(&self.name, words)
     }
 
-    /// The inputs without `self`.
+    /// The function's parameters other than `self`, as names and types.
     pub fn arguments(&self) -> &[(String, Type)] {
         &self.inputs[usize::from(self.receiver().is_some())..]
     }
 
-    /// Fills in `bindings`, and chooses types for the parameters that they leave open.
+    /// The function with its generic parameters replaced according to `bindings`. Types are chosen for the parameters that are not bound.
     pub fn instantiate(&self, bindings: &Bindings) -> Function {
         let mut bindings = bindings.clone();
         let open = self.parameters.iter().filter(|each| !bindings.contains_key(&each.name));
@@ -213,10 +213,10 @@ impl Function {
     }
 }
 
-/// A parameter with one of these bounds is a key.
+/// A generic parameter with one of these bounds is treated as the key type of a collection.
 pub const KEY_TRAITS: &[&str] = &["Hash", "Ord", "Equivalent", "Comparable"];
 
-/// A parameter with one of these bounds is filled in according to that bound.
+/// A generic parameter with one of these bounds is not a plain value. Its argument is generated from the bound, such as a closure for `Fn`.
 pub const NOT_VALUES: &[&str] = &[
     "Fn",
     "FnMut",

@@ -1,4 +1,5 @@
-//! `search`: a layer over another policy that observes edges between threads and reverses them.
+//! The `search` policy: a layer over another policy that records edges and reverses them. An edge joins two conflicting operations of
+//! different threads on one object; the first is its source.
 //!
 //! A run has two parts. It first follows a recorded prefix ([`follow`]), usually up to the source of one edge, as
 //! dynamic partial order reduction does. From there the base policy decides, except that threads are paused before the
@@ -25,13 +26,13 @@ use edges::{EdgeLog, Test};
 use follow::Follower;
 use pause::{Pauses, Wait};
 
-/// Time slices that are recorded.
+/// The maximum number of time slices that a run records.
 const MAX_SLICES: usize = 1 << 18;
 /// An imaginary object that each `fork` writes and each unlock reads.
 const FORKS: u64 = u64::MAX - 1;
-/// Turns the address of a lock into an imaginary object that each try-lock of it writes and each unlock reads.
+/// The bit that turns the address of a lock into an imaginary object, which each try-lock of that lock writes and each unlock reads.
 const TRIES: u64 = 1 << 63;
-/// Turns an address into an imaginary object that each call of a prebuilt library with that argument writes.
+/// The bit that turns an address into an imaginary object, which each call of a prebuilt library with that argument writes.
 const LIBRARY_CALLS: u64 = 1 << 62;
 
 /// The operation that a thread has reached and not executed yet.
@@ -39,42 +40,43 @@ const LIBRARY_CALLS: u64 = 1 << 62;
 struct Pending {
     touch: Touch,
     location: u64,
-    /// The thread is to be paused before it, with this rank.
+    /// The rank of the pause that the thread gets before this operation, if it gets one. Lower ranks resume first.
     pause: Option<u64>,
     test: Test,
     is_try_lock: bool,
 }
 
-/// How far a thread has come.
+/// One thread's position in the run: the number of its operations, and its next and last one.
 #[derive(Clone, Copy, Debug, Default)]
 struct Progress {
-    /// Operations reached.
+    /// The number of operations that the thread has reached.
     points: u64,
-    /// Yields since the last one.
+    /// The number of times that the thread has yielded since its last operation.
     yields: u32,
     pending: Option<Pending>,
-    /// The object of the last operation.
+    /// The object of the thread's last executed operation that can be part of an edge.
     last: u64,
-    /// The same, where an unlock counts too.
+    /// The object of the last operation that the thread has reached. Unlike for `last`, an unlock counts too.
     previous: u64,
 }
 
-/// Scheduling points that the running thread has passed without the policy.
+/// A summary of the scheduling points that the running thread has passed without asking the policy.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Passed {
-    /// Their number.
+    /// The number of scheduling points that were passed.
     pub points: u32,
-    /// Those that are an [`Operation::Continue`].
+    /// The number of passed scheduling points that are an [`Operation::Continue`].
     pub continues: u32,
-    /// Those that might have been part of an edge, and the object of the last one.
+    /// The number of passed operations that might have been part of an edge.
     pub touches: u32,
-    /// See `touches`.
+    /// The object of the last operation that `touches` counts.
     pub last: u64,
     /// False if the thread was alone, so that the policy would not have been asked.
     pub is_asked: bool,
 }
 
-/// See the module.
+/// A layer over a base policy that follows a recorded schedule prefix, then pauses threads to reverse the order of conflicting operations.
+/// It records the run's time slices and its edges, the pairs of conflicting operations of different threads.
 #[derive(Clone, Debug)]
 pub struct Search {
     threads: Vec<Progress>,
@@ -86,15 +88,15 @@ pub struct Search {
     observes: bool,
     has_fork_edges: bool,
     has_try_lock_edges: bool,
-    /// The lock that the next operation tries.
+    /// The address of the lock, if the next operation is a try-lock that can be part of an edge.
     tried: Option<u64>,
     has_only_call_edges: bool,
-    /// What the next operation does, if it is a `fork` or a call of a library.
+    /// The object that the next operation accesses, if that operation is a `fork` or a call of a library.
     announced: Option<Touch>,
 }
 
 impl Search {
-    /// A run that begins with `prefix` in thread `first`.
+    /// Creates the state for a run that starts in thread `first`, follows `prefix`, and pauses threads as `reversals` says.
     pub fn new(first: ThreadId, prefix: Prefix, reversals: &Reversals) -> Search {
         Search {
             threads: Vec::new(),
@@ -117,7 +119,7 @@ impl Search {
         Search { has_fork_edges, ..self }
     }
 
-    /// The running thread is about to reach a `fork`. Returns whether that can be part of an edge.
+    /// Notes that the running thread is about to reach a `fork`. Returns whether the `fork` can be part of an edge.
     pub fn reaches_fork(&mut self) -> bool {
         self.announced = self.has_fork_edges.then_some(Touch {
             object: FORKS,
@@ -134,7 +136,7 @@ impl Search {
         }
     }
 
-    /// The running thread is about to reach a try-lock.
+    /// Notes that the running thread is about to reach a try-lock of the lock at this address.
     pub fn reaches_try_lock(&mut self, lock: u64) {
         self.tried = self.has_try_lock_edges.then_some(lock);
     }
@@ -147,12 +149,12 @@ impl Search {
         }
     }
 
-    /// The running thread is about to reach a call that reads or writes this part of the C library's state.
+    /// Notes that the running thread is about to reach a call that reads or writes `object`, a part of the C library's state.
     pub fn reaches_call(&mut self, object: u64, writes: bool) {
         self.announced = Some(Touch { object, writes });
     }
 
-    /// The running thread is about to call a prebuilt library, which may change what this address stands for.
+    /// Notes that the running thread is about to call a prebuilt library, which may change the state that `address` identifies.
     pub fn reaches_library(&mut self, address: u64) {
         let object = address | LIBRARY_CALLS;
         self.announced = (!self.has_only_call_edges).then_some(Touch { object, writes: true });
@@ -163,7 +165,8 @@ impl Search {
         self.follower.has_prefix() || self.pauses.has_sources()
     }
 
-    /// See [`crate::AnyPolicy::needs`]. A pause is over when nobody else can run, so it needs to see all threads.
+    /// The threads that the next decision must consider; see [`crate::AnyPolicy::needs`]. `None` means all, which a pause needs because it
+    /// ends when no other thread can run.
     pub(crate) fn needs(&self) -> Option<Vec<ThreadId>> {
         let next = self.follower.next_threads();
         let may_pause = |thread: ThreadId| self.ends_prefix(thread);
@@ -174,7 +177,8 @@ impl Search {
         (!pauses).then_some(next)
     }
 
-    /// The running thread reaches an operation. `location` gives `None` for one that is no part of an edge.
+    /// Notes that the running thread has reached the operation `next`. `location` returns the hash of its stack, or `None` if it cannot be
+    /// part of an edge.
     #[inline(always)]
     pub fn arrives(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
@@ -185,7 +189,8 @@ impl Search {
         }
     }
 
-    /// The operation that the last live thread has reached follows one of a thread that has ended. It cannot be paused itself.
+    /// Records an operation of the last live thread as the target of edges from threads that have ended. It cannot be a source of edges,
+    /// since the thread cannot be paused before it.
     pub fn follows_ended(&mut self, touch: Touch, location: u64) {
         let occurrence = Occurrence {
             thread: self.running,
@@ -196,12 +201,13 @@ impl Search {
         self.edges.follows(occurrence, touch);
     }
 
-    /// The running thread frees these bytes. A thread that `is_joined` cannot have used them later.
+    /// Notes that the running thread frees these bytes. A thread that `is_joined` cannot use them afterwards, so it gets no edge to the
+    /// `free`.
     pub fn frees(&mut self, bytes: core::ops::Range<u64>, is_joined: impl Fn(ThreadId) -> bool) {
         self.edges.freed(bytes, self.running, is_joined);
     }
 
-    /// The running thread blocks, and does `next` when it resumes.
+    /// Notes that the running thread blocks, and will execute `next` when it resumes.
     pub fn blocks(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
         let last = self.progress(self.running).last;
@@ -213,7 +219,8 @@ impl Search {
         }
     }
 
-    /// The running thread yields. Loops yield at different moments in different modes, so those are no operations.
+    /// Notes that the running thread yields. The yields of spin loops do not count as operations, as their timing differs between run
+    /// modes.
     pub fn yields(&mut self, cause: Cause) {
         self.execute(self.running);
         self.observed.yields += 1;
@@ -224,7 +231,7 @@ impl Search {
         }
     }
 
-    /// Whether the running thread goes on without a decision; see [`crate::Policy::stays`].
+    /// Whether the running thread may execute `next` without a scheduling decision; see [`crate::Policy::stays`].
     #[inline(always)]
     pub(crate) fn stays(&mut self, step: u64, next: &Operation, base: impl FnOnce() -> bool) -> bool {
         let (running, counts) = (self.running, self.counts(next));
@@ -241,7 +248,8 @@ impl Search {
         stays
     }
 
-    /// See [`crate::AnyPolicy::spare_loads`]; `base` is the answer of the base policy. A pause needs to see every load.
+    /// The number of atomic loads that may run without asking the policy; see [`crate::AnyPolicy::spare_loads`]. `base` is the answer of
+    /// the base policy. Returns `None` if pauses need to see every load.
     #[inline]
     pub(crate) fn spare_loads(&self, base: impl FnOnce() -> Option<u32>) -> Option<u32> {
         if self.follower.is_active() {
@@ -254,7 +262,7 @@ impl Search {
         base()
     }
 
-    /// The running thread has passed this many loads. Returns whether they count for the base policy.
+    /// Notes that the running thread has made `count` loads without asking the policy. Returns whether the base policy must count them too.
     #[inline]
     pub(crate) fn passed_loads(&mut self, count: u32) -> bool {
         if count > 0 {
@@ -264,12 +272,13 @@ impl Search {
         !self.follower.is_active()
     }
 
-    /// Whether operations of any kind may be passed as loads may.
+    /// Whether operations of any kind, and not only atomic loads, may run without asking the policy.
     pub(crate) fn may_pass_quietly(&self) -> bool {
         !self.has_fork_edges && !self.has_try_lock_edges && !self.has_only_call_edges && self.announced.is_none()
     }
 
-    /// The running thread has passed these points. Returns whether they count for the base policy.
+    /// Notes scheduling points that the running thread has passed without asking the policy. Returns whether the base policy must count
+    /// them.
     pub(crate) fn passed_quietly(&mut self, passed: Passed) -> bool {
         if passed.touches > 0 {
             self.progress(self.running).last = passed.last;
@@ -278,7 +287,7 @@ impl Search {
         self.passed_loads(passed.points)
     }
 
-    /// This many of the operations that were passed are no repetitions, so their edges are unknown.
+    /// Counts operations that ran without being reported and did not repeat earlier ones, so that their edges are unknown.
     #[inline]
     pub fn skipped(&mut self, count: u64) {
         if self.observes {
@@ -321,7 +330,7 @@ impl Search {
         pending.is_some_and(|pending| self.pauses.may_begin(&pending))
     }
 
-    /// The next thread, unless one whose pause has ended cannot run.
+    /// Picks the next thread, taking paused threads into account. Returns `None` if a pause has ended but its thread cannot run.
     fn choose_beside_paused(
         &mut self,
         q: &Question<'_>,
@@ -346,7 +355,7 @@ impl Search {
         }
     }
 
-    /// The decision at a scheduling point with this cause took effect: `to` runs.
+    /// Notes that the decision at a scheduling point with this cause took effect: thread `to` runs next.
     pub fn resumes(&mut self, cause: Cause, to: ThreadId) {
         let from = self.running;
         if to != from || cause == Cause::Blocked {
@@ -363,7 +372,7 @@ impl Search {
         self.execute(to);
     }
 
-    /// What the run observed.
+    /// Ends the run, and returns the time slices and edges that it recorded.
     pub fn finish(&mut self) -> Observed {
         self.end_slice(SliceEnd::Blocked);
         let mut observed = core::mem::take(&mut self.observed);
@@ -448,7 +457,7 @@ impl Search {
         if self.has_fork_edges { FORKS } else { lock | TRIES }
     }
 
-    /// The thread executes the operation that it has reached.
+    /// Records that the thread executes the operation that it has reached, if it has a pending one.
     #[inline(always)]
     fn execute(&mut self, thread: ThreadId) {
         if self.progress(thread).pending.is_some() {

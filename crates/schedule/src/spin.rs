@@ -15,59 +15,60 @@
 use core::mem::replace;
 use deadheat_model::SiteKind;
 
-/// Operations in a row that make a spin. Rust's locks go to sleep after a hundred, and must get there while another thread
-/// can run. A thread that goes on spinning is reported again after half as many.
+/// The number of consecutive atomic operations without a change that count as a spin. Rust's locks go to sleep after a hundred, and must
+/// get there while another thread can run. A thread that goes on spinning is reported again after half as many.
 pub const ROUNDS: u32 = 128;
-/// The operations that make a spin are halved after this many spins, and a third after twice as many, down to [`MIN_ROUNDS`].
+/// After this many spins of a thread, half as many operations count as a spin; after twice as many, a third; down to [`MIN_ROUNDS`].
 const HALVING: u32 = 1024;
 const MIN_ROUNDS: u32 = 8;
-/// Addresses that a spin loop may look at.
+/// The maximum number of addresses that a loop may poll and still be recognised as a spin loop.
 const WIDTH: usize = 4;
 
-/// A thread spins.
+/// The report that a thread is in a spin loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spin {
-    /// The address that it polls, if there is only one.
+    /// The address that the thread polls, if there is only one.
     pub address: Option<u64>,
 }
 
-/// What one thread's last atomic operations saw.
+/// Detects one thread's spin loops from the addresses and values of its latest atomic operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SpinDetector {
-    /// The most recent first. Only the first `count` are valid.
+    /// The addresses of the latest atomic operations, the most recent first. Only the first `count` are valid.
     addresses: [u64; WIDTH],
     values: [u64; WIDTH],
-    /// Whether a load has found the value.
+    /// For each entry of `addresses`, whether a load has seen the value in `values`.
     by_load: [bool; WIDTH],
-    /// How the thread last used the address.
+    /// For each entry of `addresses`, how the thread last used it.
     uses: [Use; WIDTH],
     count: usize,
     rounds: u32,
-    /// The thread's spins so far, and by how much they have lowered [`ROUNDS`].
+    /// The number of the thread's spins so far. `discount` is the amount by which they have lowered the threshold [`ROUNDS`].
     spins: u32,
     discount: u32,
-    /// A spin was reported, and nothing new was seen since.
+    /// Whether a spin was reported, and the thread has seen no new address or value since.
     is_spinning: bool,
-    /// No other address was used since a value last changed.
+    /// Whether the thread has used only one address since a value last changed.
     has_one_address: bool,
-    /// The last operation was a load that found another value than an earlier load did.
+    /// Whether the last operation was a load that saw a different value than an earlier load of that address.
     pub waited: bool,
-    /// The thread has advanced in the last operation.
+    /// Whether the last operation showed progress: a polled variable had changed, or the thread updated one outside the few that it polls.
     pub advanced: bool,
 }
 
-/// What an operation has done to its variable.
+/// Whether an atomic operation may have changed its variable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Use {
-    /// It has left the value that it found, so a later change is another thread's.
+    /// The operation left the value as it found it, so a later change comes from another thread.
     #[default]
     Poll,
-    /// It may have changed the value.
+    /// The operation may have changed the value.
     Update,
 }
 
 impl Use {
-    /// A compare-exchange counts as failed. If it succeeds, [`SpinDetector::progress`] follows.
+    /// Classifies an atomic operation. A compare-exchange counts as failed; if it succeeds, [`SpinDetector::progress`] is called
+    /// afterwards.
     #[inline(always)]
     fn of(kind: SiteKind) -> Use {
         match kind {
@@ -78,7 +79,7 @@ impl Use {
 }
 
 impl SpinDetector {
-    /// An operation is about to be made on `address`, which holds `value`.
+    /// Notes an atomic operation that is about to be made on `address`, which holds `value`. Returns a `Spin` if the thread is spinning.
     #[inline(always)]
     pub fn operation(&mut self, kind: SiteKind, address: u64, value: u64) -> Option<Spin> {
         (self.waited, self.advanced) = (false, false);
@@ -129,7 +130,7 @@ impl SpinDetector {
         ROUNDS - if self.is_spinning { 0 } else { self.discount }
     }
 
-    /// Returns what was known of the address before: its value, whether a load found it, and its use.
+    /// Makes `address` the most recent entry. Returns its previous entry, if any: the value, whether a load saw it, and how it was used.
     #[inline(always)]
     fn move_to_front(
         &mut self,
@@ -155,27 +156,27 @@ impl SpinDetector {
         None
     }
 
-    /// The thread changed something.
+    /// Resets the detection of the current spin, because the thread has changed something.
     #[inline]
     pub fn progress(&mut self) {
         (self.count, self.rounds, self.is_spinning) = (0, 0, false);
     }
 
-    /// False if the next operation cannot be a spin.
+    /// Whether the thread's next atomic operation could be reported as a spin.
     #[inline(always)]
     pub fn may_spin(&self) -> bool {
         self.rounds + self.discount + 1 >= ROUNDS
     }
 
-    /// How many further operations cannot be a spin, whatever they find.
+    /// The number of further atomic operations that cannot be reported as a spin, whatever values they see.
     #[inline]
     pub fn spare(&self) -> u32 {
         // A spin that goes on may end at once, and the next one may be reported early.
         (self.limit() - self.rounds).min(ROUNDS - self.discount) - 1
     }
 
-    /// The thread has made these operations, at most [`spare`](Self::spare). `read` gives the arguments of each.
-    /// Returns whether it has advanced in one of them. No other thread ran meanwhile, so that takes an update.
+    /// Processes operations that the thread has already made, at most [`spare`](Self::spare). `read` gives the kind, address and value of
+    /// each. Returns whether one of them set `advanced`. Only an update can do so, since no other thread ran meanwhile.
     #[inline]
     pub fn passed<T>(&mut self, mut operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) -> bool {
         let is_update = |operation: &T| Use::of(read(operation).0) == Use::Update;

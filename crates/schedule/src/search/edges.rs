@@ -1,4 +1,4 @@
-//! The edges of one run.
+//! Records the edges of one run: the pairs of conflicting operations of different threads on one object.
 //!
 //! An operation is the source of an edge if another thread later makes a conflicting operation on the same object.
 //! Sources are counted by location. Where the two operations are adjacent (a write follows the last write and the reads
@@ -17,23 +17,23 @@ use rustc_hash::FxBuildHasher;
 
 const MAX_EDGES: usize = 1 << 16;
 const MAX_OBJECTS: usize = 1 << 21;
-/// The objects that one location adds before they are sampled, and how many there are to each one that it adds afterwards.
+/// The number of objects that one code location adds to the log in full. After that, it adds only one in `SAMPLE_PERIOD`.
 const DENSE_OBJECTS: u32 = 1024;
 const SAMPLE_PERIOD: u64 = 64;
-/// Threads whose last read of an object is kept.
+/// The number of threads whose last read of an object is kept.
 const READERS: usize = 2;
 
-/// What an operation does to which object.
+/// The object that an operation accesses, and whether the access counts as a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Touch {
-    /// Its address.
+    /// The address of the accessed object.
     pub object: u64,
     /// Whether the operation conflicts with reads too.
     pub writes: bool,
 }
 
 impl Touch {
-    /// The object that an operation works on. An unlock has none: the order of critical sections is that of their locks.
+    /// The object that an operation accesses. An unlock has none, since the lock operations alone determine the order of critical sections.
     #[inline(always)]
     pub fn of(operation: &Operation) -> Option<Touch> {
         let (object, writes) = match operation {
@@ -56,14 +56,14 @@ impl Touch {
     }
 }
 
-/// How the pause before an operation ended.
+/// The outcome of pausing a thread before an operation in order to let another thread access the object first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Test {
-    /// There was none, or it was cut short.
+    /// The thread was not paused, or the pause was cut short.
     None,
     /// Another thread operated on the object first.
     Reversed,
-    /// No other thread did, although all ran as far as they could.
+    /// No other thread operated on the object, although all ran as far as they could.
     Exhausted,
 }
 
@@ -72,29 +72,29 @@ struct Object {
     address: u64,
     write: Option<Occurrence>,
     reads: [Option<Occurrence>; READERS],
-    /// Its first operation, until a second thread has used it.
+    /// The first operation on the object. It is kept until a second thread uses the object.
     first: Option<Occurrence>,
-    /// The thread of the last operation.
+    /// The thread that made the last operation on the object.
     thread: Option<ThreadId>,
-    /// Operations whose thread differs from that of the one before.
+    /// The number of operations on the object that were made by a different thread than the previous one.
     changes: u32,
     writes: u32,
 }
 
-/// The latest executions at a location, while it is not known whether another thread follows them.
+/// The latest operations of one code location on one object, kept until it is known whether a conflicting one of another thread follows.
 #[derive(Clone, Copy, Debug)]
 struct Latest {
     at: Occurrence,
     touch: Touch,
-    /// The index of the object.
+    /// The index of the accessed object in `EdgeLog::objects`.
     object: usize,
-    /// The object's counters after the last of them.
+    /// The object's `changes` counter after the last of these operations. `writes` is the corresponding copy of its `writes` counter.
     changes: u32,
     writes: u32,
-    /// Those that were not reversed, and those of them whose pause was exhausted.
+    /// The number of these operations that no pause has reversed. `exhausted` counts those whose pause ended with `Test::Exhausted`.
     executions: u64,
     exhausted: u64,
-    /// Those of the latter that directly followed another thread's operation on the object.
+    /// The number of operations counted in `exhausted` that directly followed another thread's operation on the object.
     overtaken: u64,
 }
 
@@ -109,18 +109,18 @@ impl Latest {
 struct Location {
     source: Source,
     latest: Option<Latest>,
-    /// An occurrence that another thread followed, and a thread that did.
+    /// An operation at this location that a conflicting operation of another thread followed, and that other thread.
     witness: Option<(Occurrence, ThreadId)>,
-    /// The source of the edge to this location that was last found to be known.
+    /// The source location of the last edge to this location that was found in the list. It saves looking that edge up again.
     known_source: Option<u64>,
-    /// The objects that it has added.
+    /// The number of objects that this location has added to the log.
     added: u32,
-    /// A thread was paused here until no other could go on.
+    /// Whether a thread was paused at this location until no other thread could go on.
     was_exhausted: bool,
 }
 
 impl Location {
-    /// Counts the latest executions if another thread has followed them.
+    /// Counts the location's latest operations as sources of edges if another thread has since made a conflicting operation on `object`.
     #[inline(always)]
     fn settle(&mut self, object: &Object) {
         if let Some(latest) = self.latest.take_if(|latest| latest.is_followed_at(object)) {
@@ -130,8 +130,9 @@ impl Location {
         }
     }
 
-    /// No later execution is on the object of the latest ones. If another thread used that object directly before and none
-    /// follows, the pauses have put this location last. After the thread's own operation, nothing has come between the two yet.
+    /// Finishes counting the location's latest operations, as no later one is on their object. If no other thread followed them, those that
+    /// an exhausted pause put directly after another thread's operation count as reversed. Those after the thread's own operation do not,
+    /// since nothing has come between the two yet.
     #[inline(always)]
     fn close(&mut self, objects: &[Object]) {
         if let Some(object) = self.latest.as_ref().and_then(|latest| objects.get(latest.object)) {
@@ -144,7 +145,7 @@ impl Location {
     }
 }
 
-/// Each pair of locations once, with its first occurrence.
+/// The edges of a run. Each pair of source and target locations is stored once, with its first occurrence.
 #[derive(Clone, Debug, Default)]
 struct Edges {
     pairs: HashSet<(u64, u64), FxBuildHasher>,
@@ -153,7 +154,7 @@ struct Edges {
 }
 
 impl Edges {
-    /// Returns whether the edge is in the list afterwards.
+    /// Adds an edge, unless it is known or the list is full. Returns whether the edge is in the list afterwards.
     #[inline(never)]
     fn add(&mut self, source: &Occurrence, target: &Occurrence) -> bool {
         let pair = (source.location, target.location);
@@ -184,7 +185,8 @@ pub(super) struct EdgeLog {
 }
 
 impl EdgeLog {
-    /// Most objects of such a run are gone, so start again instead of ignoring all new ones.
+    /// Clears the table of objects when it is full. Most objects of such a run no longer exist, so this is better than ignoring all new
+    /// ones.
     #[cold]
     fn forget_objects(&mut self) {
         self.edges.dropped += self.objects.len() as u64;
@@ -196,7 +198,7 @@ impl EdgeLog {
         self.turns = Turns::default();
     }
 
-    /// A thread executes an operation.
+    /// Records an executed operation, and adds the edges to it from earlier operations. `test` is the outcome of the pause before it.
     #[inline(always)]
     pub fn executed(&mut self, at: Occurrence, touch: Touch, test: Test) {
         if self.objects.len() >= MAX_OBJECTS && !self.index.contains_key(&touch.object) {
@@ -290,7 +292,8 @@ impl EdgeLog {
         }
     }
 
-    /// A thread frees these bytes. Each other thread that has had a turn at an object there gets an edge, unless it `is_joined`.
+    /// Records that `thread` frees these bytes. Each other thread that has used a shared object there gets an edge to the `free`, unless it
+    /// `is_joined`.
     pub fn freed(&mut self, bytes: Range<u64>, thread: ThreadId, is_joined: impl Fn(ThreadId) -> bool) {
         while let Some(turns) = self.turns.take(bytes.clone()) {
             for source in turns.iter().flatten() {
@@ -306,19 +309,19 @@ impl EdgeLog {
         }
     }
 
-    /// The runtime has made this many operations without reporting them.
+    /// Counts operations that the runtime executed without reporting them, so that their edges are unknown.
     pub fn skipped(&mut self, count: u64) {
         self.edges.dropped += count;
     }
 
-    /// The operation at this location was overtaken during a pause.
+    /// Records that a thread was paused at this location, and that another thread made a conflicting operation first.
     pub fn reversed(&mut self, location: u64) {
         let source = &mut self.locations.entry(location).or_default().source;
         source.occurrences += 1;
         source.reversed += 1;
     }
 
-    /// Moves the results into `observed`.
+    /// Moves the recorded edges, and the counts for their source locations, into `observed`.
     pub fn report(self, observed: &mut Observed) {
         let pairs = self.edges.pairs.iter().filter(|pair| pair.1 != Edge::FREE);
         let adjacent: HashSet<u64, FxBuildHasher> = pairs.map(|pair| pair.0).collect();

@@ -1,8 +1,8 @@
-//! Follows recorded time slices.
+//! Replays a prefix of a recorded schedule, one time slice after the other.
 //!
-//! The run that follows may watch other accesses than the one that recorded, and its loops may yield at other moments.
-//! So a slice ends as soon as its thread has passed the recorded operation, and a slice whose thread cannot run is
-//! skipped. After [`MAX_MISSES`] such slices in a row the run has diverged, and the base policy takes over.
+//! The replaying run may instrument other accesses than the recorded one, and its loops may yield at other moments. So a slice ends as soon
+//! as its thread has passed the recorded operation, and a slice whose thread cannot run is skipped. After [`MAX_MISSES`] such slices in a
+//! row the run has diverged, and the base policy takes over.
 
 use crate::{Cause, Question};
 use alloc::vec::Vec;
@@ -57,7 +57,7 @@ impl Follower {
         slice.is_some_and(|slice| slice.thread == thread && covers(slice, point))
     }
 
-    /// How many operations after its number `point` the thread executes before its slice or the prefix may end.
+    /// The number of operations that the thread can execute after its operation number `point` before its time slice or the prefix may end.
     #[inline]
     pub fn spare(&self, thread: ThreadId, point: u64) -> u64 {
         let slice = self.prefix.slices.get(self.at).filter(|slice| slice.thread == thread);
@@ -69,7 +69,7 @@ impl Follower {
         until.saturating_sub(point + 1)
     }
 
-    /// The next thread, or `None` when the prefix is over. `progress` gives a thread's operations and yields.
+    /// The next thread to run, or `None` when the prefix is over. `progress` returns a thread's counts of operations and yields.
     pub fn choose(&mut self, q: &Question<'_>, progress: impl Fn(ThreadId) -> (u64, u32)) -> Option<ThreadId> {
         let slice = *self.prefix.slices.get(self.at)?;
         let (points, yields) = progress(q.running);

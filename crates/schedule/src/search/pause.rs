@@ -1,9 +1,9 @@
 //! Pauses a thread before an operation so that other threads can reach the object first.
 //!
-//! A test of edges pauses one thread at a time, so when no other thread can run, the pause is not the reason. A run with
-//! [ranks](super::ranks) pauses several, and then resumes the one with the lowest rank. Threads that poll or
-//! sleep may be waiting for the paused one. Each pause therefore waits for a few operations, yields and sleeps only,
-//! and draws on an allowance of about one baseline run for more. That bounds a run at a small multiple of its length.
+//! A run that tests edges pauses one thread at a time, so if no other thread can run, no second pause is to blame. A run with
+//! [ranks](super::ranks) pauses several, and then resumes the one with the lowest rank. Threads that poll or sleep may be waiting for the
+//! paused one. Each pause therefore lasts for only a few operations, yields and sleeps. To wait longer, it draws on an allowance of about
+//! the length of one run under the default schedule. That bounds a run at a small multiple of its usual length.
 
 use super::Pending;
 use super::edges::{Test, Touch};
@@ -14,25 +14,26 @@ use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, PauseLength, Reversals};
 
-/// Pauses of a run before they thin out, shared between its sources.
+/// The number of pauses in a run, divided among the source locations of its edges, after which pauses become increasingly rare.
 const DENSE_PAUSES: u64 = 1024;
-/// The same for one source, at least.
+/// The minimum number of pauses at one source location before pauses there become increasingly rare.
 const MIN_DENSE_PAUSES: u64 = 4;
-/// Scheduling points and yields that every pause waits for.
+/// The scheduling points (and, in `FREE_YIELDS`, the yields) that every pause may last without using the run's allowance.
 const FREE_POINTS: u64 = 64;
 const FREE_YIELDS: u64 = 4;
-/// The run's allowance beyond that of the baseline.
+/// The scheduling points (and, in `EXTRA_YIELDS`, the yields) that a run may spend in pauses beyond those of a default-schedule run.
 const EXTRA_POINTS: u64 = 4096;
 const EXTRA_YIELDS: u64 = 32;
-/// Timed waits that may expire during one pause, and during all.
+/// The number of timed waits that may expire during one pause. `SLEEPS_PER_RUN` is the limit for all pauses of a run.
 const SLEEPS_PER_PAUSE: u32 = 8;
 const SLEEPS_PER_RUN: u32 = 64;
-/// Virtual nanoseconds between the first and the last of one pause: a program that polls until its own time-out must
-/// not fail because of the pause.
+/// The maximum virtual nanoseconds between the first and the last timed wait that expire during one pause. A program that polls until its
+/// own timeout must not fail because of the pause.
 const MAX_SLEEP: u64 = 500_000_000;
-/// The most threads that are paused at once.
+/// The maximum number of threads that are paused at once.
 const MAX_PAUSED: usize = 8;
-/// One in this many ranked pauses ends once the thread is overtaken, since a long pause skips the values that the object has meanwhile.
+/// One in this many ranked pauses ends as soon as another thread makes a conflicting operation. A long pause would skip the values that the
+/// object has in the meantime.
 const SHORT_PAUSES: u64 = 8;
 
 #[derive(Clone, Copy, Debug)]
@@ -40,9 +41,9 @@ struct Pause {
     thread: ThreadId,
     operation: Pending,
     rank: u64,
-    /// It ends once the thread is overtaken.
+    /// Whether the pause ends as soon as another thread makes a conflicting operation on the object.
     is_short: bool,
-    /// The thread that followed the operation in the recorded run.
+    /// The thread whose conflicting operation followed the paused operation in the recorded run.
     reader: Option<ThreadId>,
     /// The location of the operation that a short pause waits for. Without one, any operation on the object ends it.
     target: Option<u64>,
@@ -53,9 +54,9 @@ struct Pause {
     yields: u64,
     sleeps: u32,
     first_deadline: Option<u64>,
-    /// Another thread has operated on the object.
+    /// Whether another thread has made a conflicting operation on the object during the pause.
     overtaken: bool,
-    /// The pause ends at the next operation.
+    /// Whether the pause ends when the running thread reaches its next operation.
     due: bool,
 }
 
@@ -75,15 +76,15 @@ pub(super) struct Pauses {
     /// How often a thread has reached each source.
     arrivals: Vec<u64>,
     ranks: Option<Ranks>,
-    /// All pauses are short.
+    /// Whether every pause is short: it ends as soon as another thread makes a conflicting operation.
     are_short: bool,
     rng: Rng,
-    /// The pause that ends next is the last.
+    /// The current pauses, sorted so that the one that ends next is the last.
     paused: Vec<Pause>,
     points_left: u64,
     yields_left: u64,
     sleeps_left: u32,
-    /// The pauses that yields have ended.
+    /// The number of pauses that were ended because other threads yielded too often.
     vain_spins: u32,
 }
 
@@ -124,7 +125,7 @@ impl Pauses {
         self.paused.iter().any(|pause| pause.thread == thread)
     }
 
-    /// The rank of the pause for a thread that reaches this location, if it gets one.
+    /// Decides whether a thread that reaches this location is paused, and returns the rank of that pause. Lower ranks resume first.
     #[inline]
     pub fn select(&mut self, location: u64, is_window: bool) -> Option<u64> {
         match &mut self.ranks {
@@ -136,7 +137,8 @@ impl Pauses {
         }
     }
 
-    /// A test pauses at a source always at first, and then with probability dense / n.
+    /// Whether to pause at this location in a run that tests edges. At an edge's source, the first `dense` arrivals are always paused, and
+    /// the n-th after that with probability `dense / n`.
     fn selects_source(&mut self, location: u64) -> bool {
         let Ok(at) = self.sources.binary_search(&location) else {
             return false;
@@ -171,7 +173,8 @@ impl Pauses {
             .sort_by_key(|pause| (pause.due, core::cmp::Reverse(pause.rank)));
     }
 
-    /// Ends a thread's pause, if it has one, without a decision. It is charged like any other, or each pause could last as long again.
+    /// Ends a thread's pause, if it has one, without a result. Its length is still taken from the run's allowance, or every later pause
+    /// could last as long again.
     #[inline]
     pub fn cancel(&mut self, thread: ThreadId) {
         if let Some(at) = self.paused.iter().position(|pause| pause.thread == thread) {
@@ -180,7 +183,7 @@ impl Pauses {
         }
     }
 
-    /// Takes what a pause has waited for from the run's allowance.
+    /// Subtracts the scheduling points and yields that a pause has lasted, beyond the free ones, from the run's allowance for pauses.
     fn charge(&mut self, pause: &Pause) {
         let waited = pause.until.saturating_sub(pause.since);
         self.points_left = self.points_left.saturating_sub(waited.saturating_sub(FREE_POINTS));
@@ -202,7 +205,8 @@ impl Pauses {
         next.is_some_and(|next| self.may_begin(next)) || self.paused.last().is_some_and(may_end)
     }
 
-    /// Another thread executes an operation. `reversed` gets the location of each paused operation that it is the first to overtake.
+    /// Notes an operation of a thread that is not paused. `reversed` is called with the location of each paused operation that this one is
+    /// the first to conflict with.
     #[inline]
     pub fn executed(&mut self, touch: Touch, location: u64, mut reversed: impl FnMut(u64)) {
         let mut is_due = false;
@@ -223,8 +227,8 @@ impl Pauses {
         }
     }
 
-    /// `q` lists the threads that are not paused. `at_operation`: the running thread has reached an operation on
-    /// an object.
+    /// Decides whether the pause that ends next goes on, and which thread runs. `q` lists the threads that are not paused. `at_operation`
+    /// says whether the running thread has reached an operation on an object.
     pub fn wait(&mut self, q: &Question<'_>, at_operation: bool) -> Wait {
         let Some(mut pause) = self.paused.pop() else {
             return Wait::Others;
@@ -276,7 +280,8 @@ impl Pauses {
         over(Test::Exhausted)
     }
 
-    /// A short pause runs the recorded reader first. A long one runs it last, so that third threads act in between.
+    /// The thread to prefer during a pause. A short pause first runs the thread that followed the paused operation in the recorded run. A
+    /// long pause runs it last, so that third threads act in between.
     fn preferred(&self, pause: &mut Pause, q: &Question<'_>) -> Option<ThreadId> {
         let reader = pause.reader?;
         if pause.is_short {
@@ -293,7 +298,8 @@ impl Pauses {
         third
     }
 
-    /// A pause that had an allowance and used it up was a full test; one that found it empty was none.
+    /// The outcome of a pause that hit its limit. It counts as a full test of the edge only if the run had some allowance left when it
+    /// began.
     fn gave_up(allowance: u64) -> Test {
         if allowance > 0 { Test::Exhausted } else { Test::None }
     }

@@ -13,9 +13,9 @@ use rustc_hash::FxBuildHasher;
 
 /// The unit of probabilities, and the range of the random part of a rank.
 const SCALE: u64 = 1024;
-/// The operations at one location before its pauses thin out.
+/// The number of operations at one location after which pauses there become increasingly rare.
 const DENSE_OPERATIONS: u64 = 16;
-/// After this many operations, the runtime may pass those at hot locations without asking.
+/// After this many operations of a run, the runtime may execute those at frequently reached locations without asking the policy.
 const WATCHED_OPERATIONS: u64 = 1 << 16;
 
 /// Counts the operations of a run, and draws a rank for each one that gets a pause.
@@ -24,12 +24,13 @@ pub(super) struct Ranks {
     /// The operations so far at each location.
     counts: HashMap<u64, u64, FxBuildHasher>,
     operations: u64,
-    /// The least chance of a pause at an untested edge, which gives a run with few of them about one such pause.
+    /// The minimum probability, in units of 1/`SCALE`, of a pause at an untested edge. It gives a run with few such edges about one such
+    /// pause.
     least_chance: u64,
 }
 
 impl Ranks {
-    /// The ranks of a run that knows of this many untested edges.
+    /// Creates the state for a run that knows of `untested` edges whose reverse order has not been tested.
     pub fn new(untested: usize) -> Ranks {
         Ranks {
             least_chance: SCALE / untested.max(1) as u64,
@@ -37,7 +38,7 @@ impl Ranks {
         }
     }
 
-    /// The rank of the pause before an operation, if it gets one. A higher rank waits for the lower ones.
+    /// Decides at random whether to pause before an operation, and returns the rank of the pause. Pauses of lower rank end first.
     pub fn draw(&mut self, rng: &mut Rng, location: u64, is_window: bool, is_untested: bool) -> Option<u64> {
         let count = self.counts.entry(location).or_default();
         (*count, self.operations) = (*count + 1, self.operations + 1);
