@@ -1,7 +1,7 @@
 //! Rewrites the code of prebuilt shared libraries, so that the runtime sees how they synchronise.
 //!
 //! An instruction of interest gets a [`Hook`]. A jump replaces it, with some of its neighbours if it is shorter than the jump. The stub at
-//! the jump's target calls the runtime and then executes those instructions. What cannot be rewritten stays unseen code.
+//! the jump's target calls the runtime and then executes those instructions. Code that cannot be rewritten stays uninstrumented.
 
 pub mod cache;
 mod instruction;
@@ -21,21 +21,21 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use windows::{Survey, Window};
 
-/// A rewritten library.
+/// A prebuilt shared library whose code the runtime has patched with hooks.
 pub struct Library {
-    /// Its path, as the loader has it.
+    /// The library's path, as the dynamic loader reports it.
     pub name: String,
-    /// From the start of its first executable segment to the end of its last.
+    /// The addresses from the start of the library's first executable segment to the end of its last.
     pub code: Range<u64>,
-    /// Whether a thread has entered it while there were several.
+    /// Whether a thread has entered the library while several threads existed.
     pub was_entered: bool,
-    /// Whether it is the standard library of a language.
+    /// Whether the library is the standard library of a language.
     pub is_language_runtime: bool,
-    /// Whether its hooks show all its synchronisation.
+    /// Whether the library's hooks reveal all of its synchronisation.
     pub is_modelled: bool,
 }
 
-/// They are ordered by address.
+/// The rewritten libraries, sorted by address.
 static LIBRARIES: Held<Vec<Library>> = Held::new(Vec::new());
 
 /// Applies a function to the rewritten library that has this code address.
@@ -65,7 +65,7 @@ fn is_rewritten(image: &Image) -> bool {
     image.code.first().is_some_and(|code| contains(code.start))
 }
 
-/// The paths of the libraries that may synchronise unseen.
+/// The paths of the libraries that may synchronise without the runtime noticing.
 pub fn opaque(images: &[Image]) -> Vec<String> {
     let mut opaque = system_libraries::opaque(images);
     let modelled = || {
@@ -77,7 +77,7 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
     opaque
 }
 
-/// Those of the `opaque` libraries that do not tell when a thread enters them.
+/// The paths among `opaque` (libraries that may synchronise unnoticed) that were not rewritten, so no hook reports entries into them.
 pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
     let is_silent = |image: &&Image| opaque.contains(&image.name) && !is_rewritten(image);
     images
@@ -92,8 +92,8 @@ pub fn is_due(image: &Image) -> bool {
     !image.code.is_empty() && !is_rewritten(image) && system_libraries::is_prebuilt(image)
 }
 
-/// Rewrites those of the loaded files that need it. Their stubs call `entry`. `opened` is the bias of a file that `dlopen` has just
-/// returned. The program may call any of its functions, though it imports none.
+/// Patches hooks into those of the loaded files that need them. Their stubs call `entry`. `opened` is the load bias of a file that `dlopen`
+/// has just returned; the program may call any function of that file without importing it.
 pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
     let new = Vec::from_iter(images.iter().filter(|image| is_due(image)));
     if new.is_empty() {
@@ -166,7 +166,7 @@ fn addresses<'a>(symbols: impl Iterator<Item = (&'a [u8], u64)>) -> Vec<u64> {
     addresses
 }
 
-/// The windows of a library for any program, ascending.
+/// All instruction windows of a library that may need patching, whichever program uses it, in ascending order.
 fn all_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<Window> {
     let (mut functions, entries) = (unwind::functions_beside(code.start), addresses(file.definitions()));
     windows::add_padding(&mut functions);
@@ -178,7 +178,7 @@ fn all_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<Window> {
     functions.iter().filter_map(of_function).flatten().collect()
 }
 
-/// Writes the stubs of each library's windows, and then the jumps to them.
+/// Patches the libraries: writes a stub for each instruction window, and then replaces the windows by jumps to the stubs.
 fn install(plans: &[Vec<Window>], entry: u64) {
     let all = || plans.iter().flatten();
     let (Some(low), Some(high)) = (all().map(|w| w.code.start).min(), all().map(|w| w.code.end).max()) else {

@@ -11,7 +11,7 @@ use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use deadheat_wire::object::DESCRIPTORS;
 use libc::c_int;
 
-/// A place at which data arrives. What is sent to it comes before whatever is then received from it.
+/// A destination of data: a socket or an event descriptor. Sending to an endpoint happens before every later receive from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Endpoint {
     /// An event descriptor, or one end of a connection between Unix sockets.
@@ -24,12 +24,13 @@ pub enum Endpoint {
     Named(u32),
 }
 
-/// The number of each descriptor's endpoint, or 0 before it needs one.
+/// The endpoint number of each file descriptor, or 0 if none is assigned yet.
 static NUMBERS: [AtomicU32; DESCRIPTORS as usize] = [const { AtomicU32::new(0) }; DESCRIPTORS as usize];
 static NEXT_NUMBER: AtomicU32 = AtomicU32::new(2);
-/// The Unix sockets that this process has connected and not accepted, by the listener. Numbers rise, so they are in the kernel's order.
+/// The Unix socket connections that this process has made and not yet accepted, as (listener, endpoint number). Numbers increase, so the
+/// set has the order of the kernel's accept queue.
 static UNACCEPTED: Held<BTreeSet<(Endpoint, u32)>> = Held::new(BTreeSet::new());
-/// Descriptors, by the number of the epoll instance that reports them and the data of their events.
+/// The descriptors registered with epoll, keyed by the epoll instance's endpoint number and the user data of their events.
 static WATCHED: Held<BTreeMap<(u32, u64), Option<c_int>>> = Held::new(BTreeMap::new());
 
 fn assign(fd: c_int, number: u32) -> u32 {
@@ -65,8 +66,8 @@ pub fn closed(fd: c_int) {
     assign(fd, 0);
 }
 
-/// Notes that an epoll instance reports a descriptor with this data. If the answer of [`watched`] `must_be_sure`, data that several
-/// descriptors have had stands for none of them.
+/// Notes that an epoll instance reports `fd` with this user data. With `must_be_sure`, data that several descriptors have had becomes
+/// ambiguous, and [`watched`] returns none of them.
 pub fn watches(epoll: c_int, data: u64, fd: c_int, must_be_sure: bool) {
     let watched = &mut *WATCHED.borrow_mut();
     let known = watched.entry((number(epoll), data)).or_insert(Some(fd));
@@ -78,7 +79,7 @@ pub fn watched(epoll: c_int, data: u64) -> Option<c_int> {
     WATCHED.borrow().get(&(number(epoll), data)).copied()?
 }
 
-/// Notes that a socket was connected.
+/// Notes that a socket was connected. A connection to a named Unix listener is remembered, to be matched with its `accept`.
 pub fn connected(fd: c_int) {
     if let Some(listener @ Endpoint::Named(_)) = name(libc::SYS_getpeername, fd)
         && !is_datagram(fd)
@@ -134,7 +135,7 @@ pub fn of_address(address: &[u8]) -> Option<Endpoint> {
     }
 }
 
-/// The result of `getsockname` or `getpeername`.
+/// The endpoint named by a socket's own or peer address. `call` is the system call number of `getsockname` or `getpeername`.
 fn name(call: i64, fd: c_int) -> Option<Endpoint> {
     let mut address = [0u8; size_of::<libc::sockaddr_storage>()];
     let mut len = address.len() as u32;

@@ -1,7 +1,7 @@
 //! Notices when the program creates, writes or removes a file through the C library.
 //!
-//! A start-up that does so gets no checkpoint, since it may prepare the file for just one run. The first change that
-//! other runs can see is recorded. Named semaphores, shared memory, queues and ports count as files here.
+//! A start-up that changes a file gets no checkpoint, since it may prepare the file for just one run. The first change that other runs can
+//! see is recorded. Named semaphores, shared memory, queues and ports count as files here.
 
 use crate::base::bytes::c_string;
 use crate::base::held::Held;
@@ -14,14 +14,14 @@ use deadheat_wire::channel::{SHARED_FILES_AT, SHARES_ALL_BUT_OVERLAYS};
 use deadheat_wire::record::Record;
 use libc::{AT_FDCWD, c_char, c_int};
 
-/// Unique temporary names that are remembered.
+/// The maximum number of unique temporary paths that are remembered.
 const MAX_TEMPORARY: usize = 256;
 const KERNEL_DIRECTORIES: [&[u8]; 3] = [b"/dev", b"/proc", b"/sys"];
 
 struct Changes {
-    /// This process runs a start-up in order to become a checkpoint.
+    /// Whether this process runs the program's start-up in order to become a checkpoint, from which runs are forked.
     is_checkpoint: bool,
-    /// The directory with the files of all runs, as long as changes elsewhere are to be recorded.
+    /// The directory with the private files of all runs. `None` if changes outside it are not, or no longer, to be recorded.
     scratch: Option<Vec<u8>>,
     has_overlays: bool,
     temporary: Vec<Vec<u8>>,
@@ -34,7 +34,7 @@ static CHANGES: Held<Changes> = Held::new(Changes {
     temporary: Vec::new(),
 });
 
-/// `plan` is the path of the run's plan.
+/// Initialises the tracking of file changes for a run. `plan` is the path of the run's plan.
 pub fn start(plan: &[u8]) {
     let shared = report::header(SHARED_FILES_AT).map_or(0, |word| word.load(Relaxed));
     let changes = &mut *CHANGES.borrow_mut();
@@ -42,12 +42,12 @@ pub fn start(plan: &[u8]) {
     changes.has_overlays = shared == SHARES_ALL_BUT_OVERLAYS;
 }
 
-/// Whether an attempt to change a file ends this process.
+/// Sets whether this process is to become a checkpoint. If so, an attempt to change a file ends it.
 pub fn set_checkpoint(is_checkpoint: bool) {
     CHANGES.borrow_mut().is_checkpoint = is_checkpoint;
 }
 
-/// Call this before the change: a start-up that is given up must leave nothing behind.
+/// Ends this process if it is to become a checkpoint. Call it before changing a file: an abandoned start-up must leave nothing behind.
 pub fn attempt() {
     if CHANGES.borrow().is_checkpoint {
         exit_group(settings::REFUSED);
@@ -57,11 +57,11 @@ pub fn attempt() {
 /// What a successful call did to a path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// It opened the file for writing, or truncated it.
+    /// The call opened the file for writing, or truncated it.
     Contents,
-    /// It added or removed the directory entry.
+    /// The call added or removed the directory entry.
     Entry,
-    /// It created a name that no other run has.
+    /// The call created a unique temporary name that no other run has.
     Temporary,
 }
 
@@ -99,7 +99,7 @@ pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
     }
 }
 
-/// The program uses something of this name that outlives its run.
+/// Notes that the program uses a named resource that outlives its run, so that other runs can see it.
 pub fn shared(name: String) {
     CHANGES.borrow_mut().note_shared(name);
 }
@@ -116,7 +116,7 @@ fn is_below(path: &[u8], root: &[u8]) -> bool {
     matches!(path.strip_prefix(root), Some([] | [b'/', ..]))
 }
 
-/// The directory and the last name of a path.
+/// Splits a path into its directory and its last component.
 fn split(mut path: &[u8]) -> (&[u8], &[u8]) {
     while let [rest @ .., b'/'] = path {
         path = rest;
@@ -125,7 +125,7 @@ fn split(mut path: &[u8]) -> (&[u8], &[u8]) {
     slash.map_or((b".", path), |at| path.split_at(at + 1))
 }
 
-/// The absolute path without links, if the file has one.
+/// The file's absolute path with symbolic links resolved, if it has one. With `skips_overlays`, `None` on an overlay file system.
 fn resolve(directory: c_int, path: &[u8], skips_overlays: bool) -> Option<Vec<u8>> {
     let path = [path, b"\0"].concat();
     let mut resolved = alloc::vec![0u8; libc::PATH_MAX as usize];

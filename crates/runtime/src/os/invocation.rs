@@ -1,7 +1,7 @@
-//! Records this start of the program for `deadheat test --command`, which hunts it later ([`deadheat_wire::invocation`]).
+//! Records this invocation of the program for `deadheat test --command`, which tests it later ([`deadheat_wire::invocation`]).
 //!
-//! The run is native, and is the same process that the command started. Only a program that may be a server is started again
-//! under control, to be observed. After [`begin`], nothing here allocates or locks.
+//! The run is native, and is the same process that the command started. Only a program that may be a server is started again under the
+//! runtime's control, to be observed. After [`begin`], nothing here allocates or locks.
 
 mod paths;
 mod start;
@@ -21,16 +21,16 @@ use deadheat_wire::invocation::{hash, marker};
 use libc::c_int;
 use text::Text;
 
-/// The path of a file in the command's directory.
+/// The path of a file in the directory where a test command's invocations are recorded.
 type Name = Text<512>;
 
-/// It does not change after the start of the process.
+/// The recording directories, id and start time of this process. They do not change after its start.
 struct Invocation {
-    /// The command's directory and this invocation's, each with a final slash.
+    /// The recording directory of the whole test command, and (`own`) that of this invocation, each with a final slash.
     command: Name,
     own: Name,
     process: i32,
-    /// Nanoseconds since the epoch.
+    /// The start time of the process, in nanoseconds since the epoch.
     started: u64,
 }
 
@@ -53,7 +53,7 @@ pub fn is_recorded() -> bool {
     IS_RECORDED.load(Relaxed)
 }
 
-/// From now on, this process adds to the invocation with this directory.
+/// Starts recording this process into the invocation directory `own`, which belongs to the test command's directory `command`.
 fn attach(command: Name, own: Name) {
     extern "C" fn exits(status: c_int, _: *mut c_void) {
         note_exit(status);
@@ -71,7 +71,7 @@ fn attach(command: Name, own: Name) {
     };
 }
 
-/// A file of this invocation.
+/// The path of a file in this invocation's directory. `number`, if given, is appended to the name in hexadecimal.
 fn own_file(name: &str, number: Option<u64>) -> Name {
     let mut path = invocation().own.clone();
     path.push(name);
@@ -83,7 +83,7 @@ fn own_file(name: &str, number: Option<u64>) -> Name {
 struct File(c_int);
 
 impl File {
-    /// The error is a negative `errno`.
+    /// Opens a file with a raw system call. The error is a negative `errno`.
     fn open(path: *const u8, flags: c_int) -> Result<File, isize> {
         // SAFETY: the kernel checks the path.
         match unsafe { sys!(libc::SYS_open, path, flags | libc::O_CLOEXEC, 0o600) } {
@@ -92,12 +92,12 @@ impl File {
         }
     }
 
-    /// Fails with `EEXIST` if the file is there.
+    /// Creates a new file. Fails with `EEXIST` if the file exists.
     fn create(path: &Name) -> Result<File, isize> {
         File::open(path.as_ptr(), libc::O_RDWR | libc::O_CREAT | libc::O_EXCL)
     }
 
-    /// Appends bytes. The invocation is marked if they do not fit.
+    /// Appends bytes. If they cannot all be written, the invocation is marked as having lost data.
     fn write(&self, bytes: &[u8]) {
         // SAFETY: readable bytes.
         if unsafe { sys!(libc::SYS_write, self.0, bytes.as_ptr(), bytes.len()) } != bytes.len() as isize {
@@ -151,7 +151,7 @@ fn mark(name: &str, number: Option<u64>) {
     };
 }
 
-/// The program creates a thread that is not observed.
+/// Records that the program creates a thread in a native run, where threads are not observed.
 pub fn note_thread() {
     static IS_NOTED: AtomicBool = AtomicBool::new(false);
     if !IS_NOTED.swap(true, Relaxed) {
@@ -159,12 +159,12 @@ pub fn note_thread() {
     }
 }
 
-/// The program accepts a connection at this socket.
+/// Records that the program accepts a connection on this listening socket.
 pub fn note_accepted(listener: c_int) {
     note_own_address(marker::ACCEPTED, listener);
 }
 
-/// The process exits.
+/// Records the exit status of the recorded process, and whether it left its standard input unread.
 pub fn note_exit(status: c_int) {
     if is_recorded() && getpid() == invocation().process {
         stdin::note_if_unread();
@@ -172,7 +172,7 @@ pub fn note_exit(status: c_int) {
     }
 }
 
-/// The program has tried to bind this socket.
+/// Records the address of a stream socket that the program has tried to bind.
 pub fn note_bound(socket: c_int) {
     note_own_address(marker::BOUND, socket);
 }
@@ -198,10 +198,10 @@ fn note_own_address(name: &str, socket: c_int) {
     }
 }
 
-/// The program is about to connect to this address.
+/// Records the address that the program is about to connect to.
 ///
 /// # Safety
-/// It is null or has this length.
+/// `address` is null or points to `len` bytes.
 pub unsafe fn note_connection(address: *const c_void, len: u32) {
     if is_recorded() && !address.is_null() {
         // SAFETY: the caller's promise.
@@ -211,7 +211,7 @@ pub unsafe fn note_connection(address: *const c_void, len: u32) {
     }
 }
 
-/// A port stands for its address on every host, and the name of a socket's file for its path.
+/// Creates the marker file `name` for a socket address. Only the port identifies an IP address, and only the file name a Unix socket.
 fn note_address(name: &str, address: &[u8]) {
     let Some((family, rest)) = address.split_first_chunk() else {
         return;

@@ -1,4 +1,4 @@
-//! Records the programs that a run starts, so that the tool can tell which of them ran without control.
+//! Records the programs that a run starts, so that the tool can report which of them ran outside the runtime's control.
 //!
 //! An instrumented program loses the plan if an uninstrumented one between clears the environment (`env -i`, `sudo`). To
 //! find its run all the same, it looks at the soft limit of `RLIMIT_LOCKS`, which every child inherits and Linux has not
@@ -14,9 +14,9 @@ use deadheat_wire::plan::RECORD_VARIABLE;
 use deadheat_wire::record::{Launch, Record};
 use libc::{c_char, c_int};
 
-/// The upper half of a limit whose lower half is a process id.
+/// The upper 32 bits that mark an `RLIMIT_LOCKS` value as set by the runtime. The lower 32 bits are then a process id.
 const MARK: u64 = 0x6465_6164;
-/// Bytes of a command line that are recorded.
+/// The maximum number of bytes of a command line that are recorded.
 const MAX_COMMAND: usize = 16 << 10;
 
 /// Describes a program that is about to be started. `directory` is the descriptor that a relative `file` starts from.
@@ -60,7 +60,7 @@ fn link(path: &str) -> String {
     String::from_utf8_lossy(&link_target(path)).into_owned()
 }
 
-/// The same as bytes.
+/// The target of a symbolic link as bytes. `path` ends in NUL. The result is empty if there is no such link.
 pub fn link_target(path: &str) -> Vec<u8> {
     let mut target = alloc::vec![0u8; libc::PATH_MAX as usize];
     // SAFETY: a terminated path and a buffer of ours.
@@ -69,7 +69,7 @@ pub fn link_target(path: &str) -> Vec<u8> {
     target
 }
 
-/// The soft and the hard limit.
+/// The soft and the hard limit of `RLIMIT_LOCKS`, through which a process passes a mark to its descendants.
 pub fn limits() -> [u64; 2] {
     let mut limits = [0; 2];
     // SAFETY: the kernel fills the buffer.
@@ -87,7 +87,7 @@ pub fn mark() {
     }
 }
 
-/// This program starts without a plan. If a run started it, says so in the records of that run.
+/// Called when this program starts without a plan. If a run started it, reports it as uncontrolled in the records of that run.
 pub fn report_uncontrolled() {
     let [soft, _] = limits();
     if soft >> 32 != MARK {

@@ -1,4 +1,4 @@
-//! Counts what a run observes: meetings, unordered pairs, misuses and uses of freed blocks.
+//! Counts a run's observations: two threads paused at racing accesses, unordered pairs of accesses, misuses, and uses of freed blocks.
 //!
 //! The count and the time of the last one are in the record file's header, so they survive a run that is killed. The tool
 //! repeats such a run with that count as its bound. The repetition then has an end and a schedule hash, also if the
@@ -17,7 +17,7 @@ pub fn has_ended() -> bool {
     HAS_ENDED.load(Relaxed)
 }
 
-/// An observation was recorded. Does not return if it is the last one that the plan asks for.
+/// Counts an observation (such as a race or a misuse) that was just recorded. Ends the run if it is the last one that the plan asks for.
 #[cold]
 pub fn count() {
     let Some(observations) = report::header(OBSERVATIONS_AT) else {
@@ -31,7 +31,7 @@ pub fn count() {
     }
 }
 
-/// The run has recorded something new, so a repetition must get at least this far.
+/// Stores the current time as that of the run's latest new result. A repetition of the run must get at least this far.
 pub fn note_time() {
     if let Some(time) = report::header_time(LAST_NEWS_AT) {
         time.store(time_of_day(libc::CLOCK_REALTIME), Relaxed);

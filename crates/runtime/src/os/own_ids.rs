@@ -1,5 +1,5 @@
-//! The program's process and thread ids: whether it has read them, since they change when a run is forked from a checkpoint, and
-//! the [fixed ones](deadheat_wire::own_ids) that it is told while the runtime can translate them.
+//! Tracks whether the program has read its process and thread ids, which change when a run is forked from a checkpoint. Also gives the
+//! program [fixed ids](deadheat_wire::own_ids) for as long as the runtime can translate them to the kernel's.
 
 use crate::base::held::Shared;
 use crate::base::images::Image;
@@ -18,12 +18,12 @@ use deadheat_wire::record::{Notice, Record};
 pub static KNOWS_PROCESS_ID: AtomicBool = AtomicBool::new(false);
 pub static KNOWS_THREAD_ID: AtomicBool = AtomicBool::new(false);
 
-/// In a fork whose start-up asked for its thread id: the server's id. Otherwise 0.
+/// The process id of the checkpoint server, in a run forked from one whose start-up read its thread id. Otherwise 0.
 pub static STALE_ID: AtomicI32 = AtomicI32::new(0);
 
-/// The program has been told a fixed id.
+/// Whether the program has been given a fixed process or thread id in place of the kernel's.
 static IS_TOLD: Shared<Cell<bool>> = Shared::cell(false);
-/// It gets its real ids from now on.
+/// Whether the program gets its real process and thread ids from now on, instead of fixed ones.
 static ARE_REAL: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The functions that take or return an id, and that the runtime does not translate. The runtime itself must import none of them.
@@ -51,7 +51,8 @@ fn fixed() -> Option<i32> {
     (!ARE_REAL.get()).then_some(id)
 }
 
-/// The kernel or another process may see the program's ids from now on. If it knows fixed ones, the tool makes the run again.
+/// Switches to real ids, because the kernel or another process may see them. If the program already has a fixed id, the run ends and the
+/// tool repeats it.
 pub fn need_real() {
     let is_debugged = settings::plan().is_some_and(|plan| plan.extension.second.is_debugged);
     if !ARE_REAL.replace(true) && IS_TOLD.get() && !is_debugged {
@@ -61,7 +62,7 @@ pub fn need_real() {
     }
 }
 
-/// Notes which functions these loaded files can call.
+/// Switches to real ids if one of these loaded files is instrumented and imports a function whose ids the runtime does not translate.
 pub fn note_imports(images: &[Image]) {
     let mut imports = images
         .iter()
@@ -72,7 +73,7 @@ pub fn note_imports(images: &[Image]) {
     }
 }
 
-/// The program uses this path.
+/// Switches to real ids if the program uses a path below `/proc` that contains or reveals a process or thread id.
 pub fn note_path(path: &[u8]) {
     let has_id = |rest: &[u8]| match rest.strip_prefix(b"self") {
         Some(own) => own.is_empty() || own.starts_with(b"/task") || own.starts_with(b"/stat"),
@@ -115,7 +116,7 @@ pub fn with_kernel_ids(number: c_long, mut arguments: [usize; 6]) -> [usize; 6] 
     arguments
 }
 
-/// `t` makes this system call. Returns its result if that is a fixed id.
+/// Handles `getpid` and `gettid` for thread `t`. Returns the fixed id if fixed ids are in use, and `None` otherwise or for other calls.
 pub fn system_call(t: &Thread, number: c_long) -> Option<i32> {
     let (knows, offset) = match number {
         libc::SYS_getpid => (&KNOWS_PROCESS_ID, 0),

@@ -7,10 +7,10 @@ use core::cell::Cell;
 use deadheat_wire::record::Record;
 use deadheat_wire::residue::Residue;
 
-/// A bit for each kind that was reported.
+/// One bit for each kind of `Residue` that this run has already reported.
 static REPORTED: Shared<Cell<u8>> = Shared::cell(0);
 
-/// The running thread makes such a call.
+/// Records, once for each kind, that the running thread makes a call that could notice this state left over from earlier runs.
 pub fn may_notice(residue: Residue) {
     let bit = 1 << residue as u8;
     if REPORTED.replace(REPORTED.get() | bit) & bit == 0 {
@@ -25,7 +25,7 @@ pub fn reuses_ports(fd: i32) -> bool {
         .any(|name| socket_option(fd, name) != 0)
 }
 
-/// Whether its connections leave anything behind.
+/// Whether this is a stream socket, whose connections leave state behind in the kernel.
 pub fn is_stream(fd: i32) -> bool {
     socket_option(fd, libc::SO_TYPE) == libc::SOCK_STREAM
 }

@@ -1,29 +1,29 @@
-//! Effects that come from outside the schedule, in real time.
+//! Tracks whether events outside the scheduler's control may happen in real time, such as kernel timers and uncontrolled threads.
 
 use core::sync::atomic::AtomicBool;
 use core::sync::atomic::Ordering::Relaxed;
 
 static MAY_WAKE: AtomicBool = AtomicBool::new(false);
 
-/// A timer of the kernel's was made, or an asynchronous operation begun.
+/// Whether the program has created a kernel timer or begun an asynchronous operation.
 static TIMED: AtomicBool = AtomicBool::new(false);
 
-/// Whether real time may bring what somebody polls for.
+/// Whether an event that a thread polls for may arrive as real time passes, from the kernel or from an uncontrolled thread.
 pub fn may_run_out() -> bool {
     TIMED.load(Relaxed) || may_wake()
 }
 
-/// Whether a thread that nobody sees may wake those that wait.
+/// Whether a thread that the runtime does not control may wake waiting threads.
 pub fn may_wake() -> bool {
     MAY_WAKE.load(Relaxed)
 }
 
-/// Something was begun that real time brings to its end.
+/// Notes that the program has begun something that completes in real time, such as a kernel timer or an asynchronous operation.
 pub fn takes_real_time() {
     TIMED.store(true, Relaxed);
 }
 
-/// A thread that the runtime does not control may write to memory that others wait on.
+/// Notes that a thread that the runtime does not control may write to memory that other threads wait on.
 pub fn wakes() {
     MAY_WAKE.store(true, Relaxed);
 }

@@ -1,7 +1,7 @@
-//! Records what a process uses, for the footprint of a test: the functions that it entered, paths, and variables.
+//! Records the footprint of a test: the functions that a process entered, and the paths and environment variables that it used.
 //!
-//! A name is recorded once, when it is first used. The marks of the functions are recorded at the end of the process. A native run
-//! reports its paths here too if a test command records it ([`invocation`]), and they go only there.
+//! A name is recorded once, at its first use. The *marks*, bytes that functions set at their first entry, are recorded at the end of the
+//! process. A native run reports its paths here too if a test command records it ([`invocation`]), and they go only there.
 
 use crate::base::bytes::c_string;
 use crate::base::held::Held;
@@ -16,12 +16,12 @@ use deadheat_wire::record::Record;
 use deadheat_wire::usage::{FileUse, Use};
 use libc::{AT_FDCWD, c_char, c_int};
 
-/// A process that uses more names than this has no footprint.
+/// The maximum number of paths and other names that are recorded. The footprint of a process that uses more is unknown.
 const MAX_NAMES: usize = 10_000;
 const PATH_MAX: usize = libc::PATH_MAX as usize;
 const PAGE: usize = 4096;
 
-/// The marks of a loaded module.
+/// The entry marks of a loaded module: one byte for each function, which the function sets at its first entry.
 struct Marks {
     /// The address of the module's first byte, which is its load bias.
     module: u64,
@@ -32,7 +32,7 @@ struct Marks {
 struct Usage {
     marks: Vec<Marks>,
     recorded: BTreeSet<Use>,
-    /// Paths that the C library made unique. They differ in each run, and no earlier contents can be in them.
+    /// Temporary paths that the C library generated. They differ in each run, and cannot hold earlier contents.
     temporary: BTreeSet<Vec<u8>>,
 }
 
@@ -42,7 +42,7 @@ static USAGE: Held<Usage> = Held::new(Usage {
     temporary: BTreeSet::new(),
 });
 
-/// Announces the marks of the module that starts at `module`.
+/// Registers the function entry marks of the module that starts at `module`. They lie between `start` and `end`.
 ///
 /// # Safety
 /// The range is a section of that module, or both ends are null.
@@ -58,7 +58,7 @@ pub unsafe extern "C" fn dh_register_marks(module: *const u8, start: *const u8, 
     USAGE.borrow_mut().marks.push(Marks { module, start, len });
 }
 
-/// Gives up the marks of the modules whose addresses are chosen. All their functions then count as used.
+/// Discards the function entry marks of the modules whose addresses satisfy `is_chosen`. All their functions then count as used.
 pub fn lose_marks(is_chosen: impl Fn(u64) -> bool) {
     for marks in USAGE.borrow_mut().marks.extract_if(.., |marks| is_chosen(marks.module)) {
         let bias = marks.module;
@@ -66,9 +66,9 @@ pub fn lose_marks(is_chosen: impl Fn(u64) -> bool) {
     }
 }
 
-/// Records the marks of all modules.
+/// Records which functions of each module were entered, as a bitmap of their entry marks.
 pub fn finish() {
-    /// Gathers the lowest bits of 8 bytes in the highest byte of the product.
+    /// Multiplying a word by this gathers the lowest bits of its 8 bytes in the highest byte of the product.
     const GATHER: u64 = 0x0102_0408_1020_4080;
     let pack = |bytes: [u8; 8]| (u64::from_le_bytes(bytes).wrapping_mul(GATHER) >> 56) as u8;
     for marks in &USAGE.borrow().marks {
@@ -95,7 +95,7 @@ fn record(used: Use) {
     }
 }
 
-/// The process reads an environment variable.
+/// Records that the process reads this environment variable.
 pub fn variable(name: &[u8]) {
     record(Use::Variable(name.into()));
 }
@@ -109,21 +109,21 @@ pub fn of_open(flags: c_int) -> FileUse {
     }
 }
 
-/// The process uses the path at `name`, which may be an invalid pointer.
+/// Records that the process uses the path at `name`, which may be an invalid pointer.
 pub fn file(how: FileUse, directory: c_int, name: *const c_char) {
     if let Some(name) = readable(name) {
         path(how, directory, name);
     }
 }
 
-/// The process is about to change or replace the path at `name`, without reading it.
+/// In a recorded invocation, notes the path at `name` before the process changes or replaces it without reading it.
 pub fn before_change(directory: c_int, name: *const c_char) {
     if let Some(name) = invocation::is_recorded().then_some(name).and_then(readable) {
         invocation::note_path(FileUse::Existence, directory, name);
     }
 }
 
-/// The process uses a path that is absolute or relative to the descriptor `directory`.
+/// Records that the process uses a path, which is absolute or relative to the descriptor `directory`.
 pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
     // An empty path stands for the descriptor, whose file was recorded when it was opened.
     if name.is_empty() {
@@ -140,7 +140,7 @@ pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
     }
 }
 
-/// The process makes a symbolic link, through which it can read all that `target` leads to.
+/// Records the whole tree at `target` as used, because the process creates a symbolic link through which it can read all of it.
 pub fn link_target(target: *const c_char, directory: c_int, link: *const c_char) {
     let Some((target, link)) = readable(target).zip(readable(link)) else {
         return;
@@ -152,7 +152,7 @@ pub fn link_target(target: *const c_char, directory: c_int, link: *const c_char)
     path(FileUse::Tree, directory, &[&link[..parent], target].concat());
 }
 
-/// The C library has made a unique name in `template`.
+/// Notes the unique temporary name that the C library has written into `template`, so that uses of it are not recorded.
 pub fn temporary(template: *const c_char) {
     let temporary = &mut USAGE.borrow_mut().temporary;
     if temporary.len() < MAX_NAMES {
@@ -160,7 +160,7 @@ pub fn temporary(template: *const c_char) {
     }
 }
 
-/// Whether the path is one that the C library has made unique, or lies below one.
+/// Whether the path is a temporary one that the C library generated, or lies below one.
 pub(super) fn is_temporary(path: &[u8]) -> bool {
     let temporary = &USAGE.borrow().temporary;
     let mut ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
@@ -168,7 +168,7 @@ pub(super) fn is_temporary(path: &[u8]) -> bool {
         && ends.any(|end| temporary.contains(&path[..end]) && !path[end..].windows(2).any(|pair| pair == b".."))
 }
 
-/// The process asks the loader for a library.
+/// Records that the process asks the dynamic loader for this library.
 pub fn library(name: *const c_char) {
     let Some(name) = readable(name) else { return };
     if name.contains(&b'/') {
@@ -178,7 +178,7 @@ pub fn library(name: *const c_char) {
     }
 }
 
-/// The loader has not loaded a library. If its file exists, the cause may be any of the libraries that it needs.
+/// Handles a failure to load a library. If its file exists, the cause may be any library that it needs, so the footprint becomes unknown.
 pub fn library_failed(name: *const c_char) {
     let is_path = readable(name).is_some_and(|name| name.contains(&b'/'));
     // SAFETY: a C string.
@@ -201,7 +201,7 @@ pub fn relative_libraries() {
     unsafe { images::each(visit, core::ptr::null_mut()) };
 }
 
-/// The process tries to start a program. Without a name it is the file of the descriptor `directory`.
+/// Records that the process tries to start a program. With an empty name, the program is the file of the descriptor `directory`.
 pub fn program(directory: c_int, name: *const c_char) {
     let program = match readable(name).unwrap_or_default() {
         [] => descriptor_path(directory),
@@ -211,7 +211,7 @@ pub fn program(directory: c_int, name: *const c_char) {
     record(program.map_or(Use::Unknown, Use::Program));
 }
 
-/// The process makes a system call by its number.
+/// Records the path used by a raw system call. Calls whose use of files is not tracked make the footprint unknown.
 pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
     let (first, second) = ((AT_FDCWD, a), (a as c_int, b));
     let (how, (directory, name)) = match number {
@@ -274,14 +274,14 @@ pub fn is_readable(address: usize, len: usize) -> bool {
     len > 0 && is_mapped(address) && is_mapped(address + len - 1)
 }
 
-/// Whether the page of an address is readable. The kernel reads the new signal mask before it rejects the operation.
+/// Whether the page of an address is readable. Probes it with an invalid `rt_sigprocmask`, which reads the mask before it fails.
 fn is_mapped(address: usize) -> bool {
     let word = address & !7;
     // SAFETY: the call fails in either case.
     word != 0 && unsafe { sys!(libc::SYS_rt_sigprocmask, -1i32, word, 0usize, 8usize) } != -(libc::EFAULT as isize)
 }
 
-/// The path of a name that may be relative to the descriptor `directory`.
+/// The absolute path for a name that may be relative to the descriptor `directory`.
 pub(super) fn absolute(directory: c_int, name: &[u8]) -> Option<Vec<u8>> {
     match name.starts_with(b"/") {
         true => Some(name.into()),

@@ -1,4 +1,4 @@
-//! Records a hash of each file that the process has written and leaves behind, since a test's script may judge it.
+//! Records a hash of each file that the process has written and leaves behind, since a test's script may check its contents.
 
 use super::usage;
 use crate::base::held::Held;
@@ -13,7 +13,7 @@ use deadheat_wire::usage::Use;
 
 static PATHS: Held<BTreeSet<Vec<u8>>> = Held::new(BTreeSet::new());
 
-/// The process has changed the file of this name, which may be relative to the descriptor `directory`.
+/// Notes that the process has changed the file of this name, which may be relative to the descriptor `directory`.
 pub fn note(directory: c_int, name: &[u8]) {
     if settings::plan().is_some_and(|plan| plan.extension.third.hashes_written_files) {
         let path = usage::absolute(directory, name).filter(|path| !usage::is_temporary(path));
@@ -21,7 +21,7 @@ pub fn note(directory: c_int, name: &[u8]) {
     }
 }
 
-/// The last exit handler has run. This flushes the streams, as `exit` is about to.
+/// Flushes the C streams after the last exit handler, as `exit` is about to, so that the written files can be hashed.
 pub fn flush() {
     if !PATHS.borrow().is_empty() {
         // SAFETY: the function takes no lock, and leaves the streams usable.
@@ -29,7 +29,7 @@ pub fn flush() {
     }
 }
 
-/// Writes the records.
+/// Records the path and hash of each written file that still exists.
 pub fn finish() {
     for path in core::mem::take(&mut *PATHS.borrow_mut()) {
         if let Some(hash) = hash_of(&path) {

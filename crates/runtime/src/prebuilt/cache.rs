@@ -1,4 +1,4 @@
-//! Keeps the windows of each library in a file that is named by its build id. Whether there is one changes only the time of a run.
+//! Caches the instruction windows to patch in each library, in a file named by its build id. The cache affects only the speed of a run.
 
 use super::windows::Window;
 use crate::base::hash::FixedState;
@@ -11,15 +11,15 @@ use core::hash::BuildHasher;
 use core::ops::Range;
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
 
-/// Raise this when the choice of windows changes.
+/// The version in the names of cache files. Raise it when the choice of instruction windows changes.
 const VERSION: u32 = 3;
-/// A window is stored as its distance from the start of the code, its length, and three marks.
+/// A `Window` in a cache file: its offset from the start of the code, its length, and its `poll`, `is_entry` and `follows_callback`.
 type Row = [[u8; 4]; 5];
 
-/// The directory that holds those of the runs.
+/// The parent of the runs' directories, which also holds the cache directories.
 static SCRATCH: Held<Vec<u8>> = Held::new(Vec::new());
 
-/// `plan` is the path of the run's plan.
+/// Derives the location of the cache from `plan`, the path of the run's plan.
 pub fn locate(plan: &[u8]) {
     *SCRATCH.borrow_mut() = plan.rsplitn(3, |byte| *byte == b'/').nth(2).unwrap_or_default().into();
 }
@@ -48,7 +48,7 @@ fn window(row: &[u8], start: u64) -> Window {
     }
 }
 
-/// The windows of the library with this build id and this code. They are stored, or `find` finds them.
+/// The instruction windows of the library with this build id and code range. They are read from the cache, or computed by `find`.
 pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -> Vec<Window>) -> Vec<Window> {
     let Some(build_id) = build_id else { return find() };
     let id = String::from_iter(build_id.iter().map(|byte| format!("{byte:02x}")));
@@ -80,7 +80,7 @@ pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -
         })
 }
 
-/// Other processes can only be writing the same bytes.
+/// Writes a cache file. No lock is needed, since other processes can only be writing the same bytes.
 fn write(path: &[u8], bytes: &[u8]) {
     // SAFETY: a terminated path and a buffer of ours. Both calls fail if the file could not be opened.
     unsafe {

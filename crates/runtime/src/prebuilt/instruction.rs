@@ -1,4 +1,4 @@
-//! What the rewriting needs to know of a machine instruction.
+//! Decodes and classifies x86-64 instructions for the rewriting of prebuilt libraries.
 
 use core::ops::Range;
 use yaxpeax_arch::LengthedInstruction;
@@ -11,29 +11,29 @@ const PAUSE: [u8; 2] = [0xf3, 0x90];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum HookKind {
-    /// It is the first of a function that instrumented code calls.
+    /// The instruction is the first of a function that instrumented code calls.
     Entry,
-    /// It is an `xchg`, or another locked instruction that is not listed here.
+    /// The instruction is an `xchg`, or a locked instruction that no other kind covers.
     Update,
-    /// It adds or subtracts atomically.
+    /// The instruction adds or subtracts atomically.
     Arithmetic,
-    /// It is a locked `cmpxchg` of up to eight bytes.
+    /// The instruction is a locked `cmpxchg` of up to eight bytes.
     CompareExchange,
-    /// It stores 0 and its function returns, as the unlock of a spin lock does.
+    /// The instruction stores 0 just before its function returns, as the unlock of a spin lock does.
     LastStore,
-    /// It is a full fence, or follows an indirect call in a function that synchronises.
+    /// The instruction is a full fence, or follows an indirect call in a function that synchronises.
     Fence,
-    /// It is a `pause`.
+    /// The instruction is a `pause`.
     Pause,
-    /// It is the backward jump of a loop that may only poll memory.
+    /// The instruction is the backward jump of a loop that may only poll memory.
     Poll,
-    /// It is an `rdtsc` or an `rdtscp`.
+    /// The instruction is an `rdtsc` or an `rdtscp`.
     TimeStamp,
-    /// It is a `syscall`.
+    /// The instruction is a `syscall`.
     SystemCall,
 }
 
-/// What a stub passes to the runtime.
+/// The description of a hooked instruction, which its stub passes to the runtime.
 #[derive(Clone, Copy, Debug)]
 #[repr(C)]
 pub struct Hook {
@@ -42,7 +42,7 @@ pub struct Hook {
     operand: Address,
     /// What the instruction does.
     pub kind: HookKind,
-    /// The bytes that it accesses, or else its own.
+    /// The size in bytes of the instruction's memory access, or the length of the instruction if it has none.
     pub size: u8,
 }
 
@@ -51,7 +51,7 @@ pub struct Hook {
 #[repr(C)]
 struct Address {
     displacement: u64,
-    /// The numbers of registers, with their factors.
+    /// The base and the index of the operand, each as a register number and a scale factor.
     terms: [[u8; 2]; 2],
 }
 
@@ -81,24 +81,24 @@ impl Hook {
 /// A direct jump.
 #[derive(Clone, Copy)]
 pub struct Jump {
-    /// The code of its condition, if it has one.
+    /// The x86 condition code, if the jump is conditional.
     pub condition: Option<u8>,
-    /// Where it leads.
+    /// The address that the jump leads to.
     pub target: u64,
 }
 
 /// A decoded instruction in loaded code.
 pub struct Instruction {
-    /// Its address.
+    /// The address of the instruction.
     pub start: u64,
-    /// Its bytes.
+    /// The machine code of the instruction.
     pub bytes: &'static [u8],
     decoded: long_mode::Instruction,
-    /// The first byte after it, if that is in its function.
+    /// The first byte after the instruction, if that byte is in the same function.
     next_byte: Option<u8>,
 }
 
-/// The instructions in a range of loaded code. They end early at bytes that are none.
+/// Decodes the instructions in a range of loaded code. Stops early at bytes that are not a valid instruction.
 pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
     // SAFETY: the range is that of a function in a loaded file.
     let mut rest = unsafe { core::slice::from_raw_parts(code.start as *const u8, (code.end - code.start) as usize) };
@@ -118,12 +118,12 @@ pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
 }
 
 impl Instruction {
-    /// The address after it.
+    /// The address just after this instruction.
     pub fn end(&self) -> u64 {
         self.start + self.bytes.len() as u64
     }
 
-    /// Its hook, if it needs one.
+    /// The hook for this instruction, if it needs one.
     #[inline]
     pub fn hook(&self) -> Option<Hook> {
         use Opcode::*;
@@ -169,7 +169,7 @@ impl Instruction {
         self.operands().any(is_zero)
     }
 
-    /// Its memory operand, unless that is thread-local or has 32 bits.
+    /// The instruction's memory operand, unless that is thread-local or uses 32-bit addressing.
     fn address(&self) -> Option<Address> {
         let parts = |operand| match operand {
             Operand::MemDeref { base } => Some((Some(base), None, 0)),
@@ -207,7 +207,7 @@ impl Instruction {
         })
     }
 
-    /// If it has an operand that is relative to the instruction pointer: the index of the displacement in its bytes, and the operand's address.
+    /// For an instruction with a RIP-relative operand: the index of the displacement in the instruction's bytes, and the operand's address.
     pub fn relative_operand(&self) -> Option<(usize, u64)> {
         let displacement = self.operands().find_map(|operand| match operand {
             Operand::MemDeref { base } | Operand::MemDerefMasked { base, .. } if base == RegSpec::RIP => Some(0),
@@ -220,7 +220,7 @@ impl Instruction {
         Some((index, self.end().wrapping_add_signed(displacement.into())))
     }
 
-    /// Its condition and target, if it is a direct jump.
+    /// The condition and target of this instruction, if it is a direct jump.
     #[inline]
     pub fn jump(&self) -> Option<Jump> {
         // These prefixes are hints.
@@ -242,17 +242,17 @@ impl Instruction {
         })
     }
 
-    /// Whether it jumps to an address that it computes.
+    /// Whether this instruction jumps to a computed address.
     pub fn is_indirect_jump(&self) -> bool {
         self.decoded.opcode() == Opcode::JMP && self.jump().is_none()
     }
 
-    /// Whether it calls a function through a register, so that it may call the program.
+    /// Whether this instruction calls a function through a register, and so may call back into the program.
     pub fn is_indirect_call(&self) -> bool {
         self.decoded.opcode() == Opcode::CALL && self.bytes[0] != 0xe8 && self.relative_operand().is_none()
     }
 
-    /// Whether the next instruction can be reached from it.
+    /// Whether execution can continue from this instruction to the next one.
     pub fn falls_through(&self) -> bool {
         !matches!(
             self.decoded.opcode(),
@@ -260,7 +260,7 @@ impl Instruction {
         )
     }
 
-    /// Whether a loop that waits for another thread may have it. It neither writes memory nor counts.
+    /// Whether this instruction may be part of a loop that only waits for another thread: it neither writes memory nor counts.
     pub fn may_poll(&self) -> bool {
         use Opcode::*;
         match self.decoded.opcode() {
@@ -270,12 +270,13 @@ impl Instruction {
         }
     }
 
-    /// Whether it does nothing, as the padding before the target of a jump.
+    /// Whether this instruction is a no-op, like the padding before the target of a jump.
     pub fn is_padding(&self) -> bool {
         self.decoded.opcode() == Opcode::NOP && self.bytes != PAUSE
     }
 
-    /// Whether a stub can execute it. The unwinder must find a call where it was, and some jumps have no long form.
+    /// Whether this instruction can move to a stub. The unwinder must find a call at its original address, and some jumps have no long
+    /// form.
     pub fn is_movable(&self) -> bool {
         use Opcode::*;
         !matches!(

@@ -1,4 +1,4 @@
-//! The machine code of a window's stub, and of the jump to it.
+//! Generates the machine code of the stub for a window (a sequence of replaced instructions), and of the jump to that stub.
 
 use super::instruction::{Hook, Instruction};
 use super::windows::{JUMP_SIZE, Window};
@@ -25,7 +25,7 @@ impl Code {
         self.set_distance(self.bytes.len() - 4, target)
     }
 
-    /// Makes the displacement at this index, which is one of the last instruction, lead to a target.
+    /// Sets the displacement at this byte index, which belongs to the last instruction written, so that it leads to `target`.
     fn set_distance(&mut self, index: usize, target: u64) -> Option<()> {
         let distance = i32::try_from(target.wrapping_sub(self.start + self.bytes.len() as u64) as i64).ok()?;
         self.bytes[index..index + 4].copy_from_slice(&distance.to_le_bytes());
@@ -57,7 +57,7 @@ impl Code {
     }
 }
 
-/// The most bytes that the window's stub takes.
+/// The maximum size in bytes of the window's stub.
 pub fn max_size(window: &Window) -> u64 {
     let hook = CALL.len() + 4 + HOOK_OFFSET as usize + size_of::<Hook>();
     let size = |(instruction, hooks): (Instruction, [Option<Hook>; 2])| {
@@ -66,7 +66,8 @@ pub fn max_size(window: &Window) -> u64 {
     window.steps().map(size).sum::<usize>() as u64 + JUMP_SIZE
 }
 
-/// The stub for the address `start`. The address of its callee is stored at `entry`. There is none if something is out of reach.
+/// The code of the window's stub, to be placed at `start`. It calls the address stored at `entry`. `None` if a displacement exceeds 32
+/// bits.
 pub fn stub(window: &Window, start: u64, entry: u64) -> Option<Vec<u8>> {
     let mut code = Code {
         start,
@@ -83,7 +84,7 @@ pub fn stub(window: &Window, start: u64, entry: u64) -> Option<Vec<u8>> {
     Some(code.bytes)
 }
 
-/// The bytes that replace the window.
+/// The bytes that replace the window's instructions: a jump to `stub`, padded with breakpoints.
 pub fn jump(window: &Window, stub: u64) -> Option<Vec<u8>> {
     let mut code = Code {
         start: window.code.start,

@@ -1,28 +1,28 @@
 //! Chooses the instructions that each jump to a stub replaces.
 //!
-//! A *window* is a row of instructions with room for a jump. Control must enter it only at its start.
+//! A *window* is a sequence of instructions that is long enough to be replaced by a jump. Control must enter it only at its start.
 
 use super::instruction::{self, Hook, HookKind, Instruction};
 use crate::base::loaded_file::LoadedFile;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-/// The bytes of a jump to a stub.
+/// The length in bytes of a jump to a stub.
 pub const JUMP_SIZE: u64 = 5;
 
-/// Instructions that move to a stub.
+/// A sequence of instructions in a prebuilt library that moves to a stub and is replaced by a jump to that stub.
 pub struct Window {
-    /// Their addresses.
+    /// The address range of the instructions.
     pub code: Range<u64>,
-    /// Whether they begin a function that the library exports.
+    /// Whether the window begins a function that the library exports.
     pub is_entry: bool,
-    /// Whether a callback may return to them.
+    /// Whether the window follows an indirect call, so that a callback may return to it.
     pub follows_callback: bool,
-    /// The address of one among them that closes a [polling loop](closes_polling_loop).
+    /// The address of the window's instruction that closes a [polling loop](closes_polling_loop), if there is one.
     pub poll: Option<u64>,
 }
 
-/// What all functions of a library together show.
+/// The result of a first pass over all functions of a library: which need hooks, and where jumps between functions lead.
 #[derive(Default)]
 pub struct Survey {
     /// The starts of the functions that need hooks, ascending.
@@ -32,7 +32,7 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Decodes these functions, which are ascending.
+    /// Decodes these functions, which are sorted by address, and collects those that need hooks and the targets of jumps between them.
     pub fn of(functions: &[Range<u64>]) -> Survey {
         let mut survey = Survey::default();
         for function in functions {
@@ -58,7 +58,7 @@ impl Survey {
 }
 
 impl Window {
-    /// Its instructions, each with the hooks that come before it.
+    /// The window's instructions, each with the hooks that run before it.
     pub fn steps(&self) -> impl Iterator<Item = (Instruction, [Option<Hook>; 2])> {
         instruction::decode(&self.code).map(|instruction| {
             let is_first = instruction.start == self.code.start;
@@ -72,7 +72,7 @@ impl Window {
     }
 }
 
-/// Extends each of these ascending functions by the padding after it. A short one has no room for a jump without that.
+/// Extends each function, given in ascending order, by the padding after it. Without that, a short function may be too small for a jump.
 pub fn add_padding(functions: &mut [Range<u64>]) {
     for index in 1..functions.len() {
         let gap = functions[index - 1].end..functions[index].start.max(functions[index - 1].end);
@@ -114,7 +114,7 @@ fn own_targets(instructions: &[Instruction], function: &Range<u64>, file: &Loade
 /// Whether the instruction with this index jumps back, and can be reached again by instructions that only poll. A thread would never leave
 /// such a loop if the one that it waits for is paused.
 fn closes_polling_loop(all: &[Instruction], last: usize) -> bool {
-    /// The most instructions that are followed.
+    /// The maximum number of instructions that the search for a polling loop visits.
     const LIMIT: usize = 64;
     let target = |index: usize| {
         all.binary_search_by_key(&all[index].jump()?.target, |one| one.start)
@@ -137,7 +137,7 @@ fn closes_polling_loop(all: &[Instruction], last: usize) -> bool {
     reached.contains(&last)
 }
 
-/// The windows of a function, ascending. It has none if it holds bytes that are no instructions.
+/// Chooses the instruction windows to patch in a function, in ascending order. There are none if the function cannot be fully decoded.
 pub fn of(function: &Range<u64>, is_entry: bool, survey: &Survey, file: &LoadedFile) -> Vec<Window> {
     let all = Vec::from_iter(instruction::decode(function));
     if all.last().map(Instruction::end) != Some(function.end) {

@@ -11,18 +11,19 @@ use core::cell::Cell;
 use deadheat_wire::server::PADDING_VARIABLE;
 use libc::c_char;
 
-/// The arguments after the program's name.
+/// The location in memory of the command-line arguments after the program's name.
 #[derive(Clone, Copy)]
 struct Area {
     list: *mut *const c_char,
     count: usize,
-    /// Their strings, with the padding that follows them.
+    /// The strings of the arguments, with the padding that follows them.
     bytes: *mut [u8],
 }
 
 static HIDDEN: Shared<Cell<Option<Area>>> = Shared::cell(None);
 
-/// Moves the padding, and hides the arguments if that is wanted and possible.
+/// Moves the padding variable in front of the other environment variables. With `hides`, also hides the arguments until `main`, if
+/// possible.
 ///
 /// # Safety
 /// These are the dynamic loader's lists, and no code of the program has run.
@@ -45,12 +46,12 @@ pub unsafe fn arrange(arguments: *const *const c_char, environment: *const *cons
     }
 }
 
-/// Whether the arguments are hidden.
+/// Whether the program's arguments are hidden: until `main`, their pointers lead to no memory.
 pub fn are_hidden() -> bool {
     HIDDEN.get().is_some()
 }
 
-/// Gives the program the arguments of this command, which differs from the hidden one in nothing else.
+/// Replaces the hidden arguments by those of `command`, which differs from the hidden command only in its arguments.
 pub fn reveal(command: &[u8]) {
     let Some(area) = HIDDEN.take() else { return };
     // SAFETY: the places that `arrange` has found.
@@ -69,8 +70,8 @@ unsafe fn after(string: *const c_char) -> *mut u8 {
     unsafe { string.add(c_string(string).len() + 1).cast_mut().cast() }
 }
 
-/// Puts the padding's value, and then the variable without a value, before all other variables. Returns the new address of the variable.
-/// Only the tool's own layout is changed, in which the variables are sorted.
+/// Moves the padding variable's value, and then the variable with an empty value, before all other environment variables. Returns the
+/// variable's new address. Works only on an environment that the tool has laid out, in which the variables are sorted.
 unsafe fn move_padding(last_argument: *const c_char, environment: *mut *const c_char) -> Option<*mut u8> {
     let name = PADDING_VARIABLE.as_bytes();
     // SAFETY: the loader's strings. Those that are moved lie end to end, and nothing else refers to them.

@@ -8,7 +8,7 @@ use crate::sched::state::scheduler;
 use crate::thread::table;
 use deadheat_wire::record::{EndKind, Ended, Record};
 
-/// Collects the results of the scheduler and of every observer.
+/// Writes the final records of a run: the results of the scheduler and of every observer, and how the run ended.
 pub fn record(how: EndKind, place: Option<Place>) {
     crate::detect::journal::settle_own();
     crate::intercept::mutex::process_ends();

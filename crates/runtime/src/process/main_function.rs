@@ -1,4 +1,4 @@
-//! The call of the program's `main`.
+//! Intercepts the call of the program's `main`.
 
 use super::start_up;
 use crate::base::real::real;
@@ -10,10 +10,10 @@ use libc::{c_char, c_int, c_void};
 type Main = unsafe extern "C" fn(c_int, *mut *mut c_char, *mut *mut c_char) -> c_int;
 type Function = Option<unsafe extern "C" fn()>;
 
-/// The program's `main`.
+/// The address of the program's real `main`.
 static MAIN: AtomicUsize = AtomicUsize::new(0);
 
-/// Stands in the place of `main` in a controlled run.
+/// Wraps the program's `main` in a controlled run, so that the runtime can act before and after it.
 unsafe extern "C" fn main_of_run(count: c_int, arguments: *mut *mut c_char, environment: *mut *mut c_char) -> c_int {
     start_up::before_main();
     // SAFETY: what `__libc_start_main` was given, with the arguments that it gives.
@@ -23,7 +23,7 @@ unsafe extern "C" fn main_of_run(count: c_int, arguments: *mut *mut c_char, envi
     status
 }
 
-/// What a program's first code calls.
+/// Intercepts the C library function that a program's entry point calls, in order to wrap `main` in a controlled run.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn __libc_start_main(
     main: Main,

@@ -1,4 +1,4 @@
-//! Fixed addresses without `personality`, which containers refuse.
+//! Gives the process fixed addresses without the `personality` system call, which containers refuse.
 //!
 //! Runs are compared by their addresses, so every run needs the same ones. If the kernel has randomised them, the
 //! process loads its own executable and the dynamic loader a second time, at fixed addresses, and starts again on a new
@@ -31,9 +31,9 @@ use libc::c_char;
 pub const DEBUGGER_VARIABLE: &str = "DEADHEAT_DEBUGGER";
 const PAGE: u64 = 4096;
 const MAX_STACK: u64 = 8 << 30;
-/// The kernel keeps more than this free below the first stack, and puts no mapping there.
+/// The bytes below the original stack that need no reservation: the kernel keeps more than this free, and puts no mapping there.
 const STACK_GAP: u64 = 32 << 20;
-/// Gaps between the mappings of a process that has just been linked.
+/// The maximum number of gaps that are reserved between the mappings of a process that has just been linked.
 const MAX_GAPS: usize = 256;
 
 /// Starts the program again at fixed addresses, unless it has them. Returns only in the process that goes on.
@@ -59,7 +59,8 @@ fn stack(limit: u64) -> Range<u64> {
     STACK_END - limit.min(MAX_STACK).next_multiple_of(PAGE)..STACK_END
 }
 
-/// Returns if the addresses cannot be fixed. The tool then refuses to hunt.
+/// Loads the executable and the dynamic loader again at fixed addresses, and restarts. Returns only on failure; the tool then refuses to
+/// hunt.
 unsafe fn reload(old: InitialStack) -> Option<()> {
     // Without a base, the dynamic loader was started as the program.
     old.auxiliary(libc::AT_BASE).filter(|base| *base != 0)?;
@@ -100,7 +101,7 @@ unsafe fn reload(old: InitialStack) -> Option<()> {
     }
 }
 
-/// Reserves all that is not mapped between [`MAPPINGS_END`] and `end`.
+/// Reserves all unmapped addresses between [`MAPPINGS_END`] and `end`.
 fn reserve_gaps(end: u64) {
     let mut gaps = [(0, 0); MAX_GAPS];
     let (mut count, mut free) = (0, MAPPINGS_END);

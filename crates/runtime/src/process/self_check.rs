@@ -12,7 +12,7 @@ use alloc::format;
 use core::ffi::{CStr, c_void};
 use deadheat_wire::record::{Notice, Record};
 
-/// Tells where the loaded libraries are.
+/// Records the path and load bias of each loaded library that has an absolute path.
 pub fn libraries(images: &[images::Image]) {
     for image in images.iter().filter(|image| image.name.starts_with('/')) {
         report::write(&Record::Library {
@@ -22,7 +22,8 @@ pub fn libraries(images: &[images::Image]) {
     }
 }
 
-/// Holds that our functions are reached, and that every synchronisation call in sight is modelled.
+/// Refuses to run the program unless its calls reach the runtime's interceptors and all its imported synchronisation functions are
+/// modelled.
 pub fn self_check(images: &[images::Image]) {
     for &(name, own) in REPRESENTATIVES {
         let seen = crate::base::real::look_up(libc::RTLD_DEFAULT, name);
@@ -51,7 +52,7 @@ pub fn self_check(images: &[images::Image]) {
     }
 }
 
-/// Whether a name is the C library's, not one of the program's own that begins alike.
+/// Whether this symbol is defined by the C library, and is not a function of the program with a similar prefix.
 fn is_libc(name: &str) -> bool {
     let Ok(name) = alloc::ffi::CString::new(name) else {
         return false;
@@ -75,7 +76,7 @@ fn unmodelled(call: &str, why: &str) -> ! {
     refuse(&format!("{call} {why}; the program cannot be run under control"))
 }
 
-/// Functions of the synchronising families that need no model.
+/// Functions whose names look like synchronisation functions (`pthread_`, `sem_` and so on), but which need no model.
 const HARMLESS: &[&str] = &[
     "pthread_self",
     "pthread_equal",
@@ -123,7 +124,7 @@ pub fn knows(name: &str) -> bool {
     HARMLESS.contains(&name) || HARMLESS_PREFIXES.iter().any(|p| name.starts_with(p)) || exports(name)
 }
 
-/// One function of each family, to check that calls reach us.
+/// One intercepted function of each family, with the runtime's definition, to check that calls reach the runtime.
 pub const REPRESENTATIVES: &[(&CStr, *const c_void)] = &[
     (c"pthread_create", threads::pthread_create as *const c_void),
     (c"pthread_mutex_lock", mutex::pthread_mutex_lock as *const c_void),

@@ -1,6 +1,6 @@
-//! Keeps the files of a recorded program as it found them.
+//! Saves the files that a recorded program uses, in the state in which the program found them.
 //!
-//! The file system is the set of known paths: whoever creates a path's entry describes it, so threads need no lock.
+//! Each known path has an entry file. The thread that creates the entry also fills it in, so threads need no lock.
 
 use super::text::Text;
 use super::{File, Name, invocation, is_recorded, mark, own_file, status};
@@ -12,7 +12,7 @@ use libc::c_int;
 
 type Path = Text<{ libc::PATH_MAX as usize }>;
 
-/// A test command does not change what is below these.
+/// Directories whose contents a test command does not change, so that their files need not be saved.
 const SYSTEM_DIRECTORIES: [&str; 9] = [
     "/proc/",
     "/sys/",
@@ -24,9 +24,9 @@ const SYSTEM_DIRECTORIES: [&str; 9] = [
     "/usr/include/",
     "/usr/bin/",
 ];
-/// Symbolic links in a row that are followed.
+/// The maximum length of a chain of symbolic links that is followed.
 const MAX_LINKS: u32 = 8;
-/// Within this many nanoseconds, a file may change again without a new time of change.
+/// The granularity of file timestamps in nanoseconds. Within this time, a file may change again without getting a new `ctime`.
 const CLOCK_STEP: u64 = 20_000_000;
 
 static RECORDED: AtomicU32 = AtomicU32::new(0);
@@ -36,12 +36,12 @@ pub(super) fn changed(file: &libc::stat) -> u64 {
     file.st_ctime as u64 * 1_000_000_000 + file.st_ctime_nsec as u64
 }
 
-/// See [`layout::version`].
+/// Identifies a version of a file by its device, inode, size and change time, using [`layout::version`].
 pub(super) fn version(file: &libc::stat) -> u64 {
     layout::version(file.st_dev, file.st_ino, file.st_size as u64, changed(file))
 }
 
-/// Copies a version of a file, unless an invocation has done so.
+/// Saves a copy of at most `limit` bytes of this version of a file, unless an invocation has already saved one.
 pub(super) fn keep_copy(path: *const u8, version: u64, limit: u64) {
     let mut name = invocation().command.clone();
     name.push(layout::COPIES).push("/").hex(version);
@@ -53,7 +53,7 @@ pub(super) fn keep_copy(path: *const u8, version: u64, limit: u64) {
     }
 }
 
-/// The program is about to use a path that is absolute or relative to the descriptor `directory`.
+/// Records the state of a path that the program is about to use. The path is absolute or relative to the descriptor `directory`.
 #[inline]
 pub fn note_path(how: FileUse, directory: c_int, name: &[u8]) {
     if is_recorded() {
@@ -61,7 +61,7 @@ pub fn note_path(how: FileUse, directory: c_int, name: &[u8]) {
     }
 }
 
-/// The program has created a file or directory with a random name.
+/// Records that the program has created a file or directory with a random name.
 #[inline(never)]
 pub fn note_temporary(name: &[u8]) {
     if let Some(path) = is_recorded().then(|| absolute(libc::AT_FDCWD, name)).flatten() {
@@ -87,7 +87,7 @@ fn absolute(directory: c_int, name: &[u8]) -> Option<Path> {
     Some(path)
 }
 
-/// Its buffers must not enlarge the frames of a run that is not recorded.
+/// Records a path and the symbolic links that it leads through. Not inlined: its buffers must not enlarge the frames of unrecorded runs.
 #[inline(never)]
 fn follow(reads: bool, directory: c_int, name: &[u8]) -> Option<()> {
     let mut path = absolute(directory, name)?;
@@ -111,7 +111,7 @@ fn follow(reads: bool, directory: c_int, name: &[u8]) -> Option<()> {
     None
 }
 
-/// Writes the entry of a path unless it has one, and returns the entry's name.
+/// Writes the entry file that describes a path, unless it exists, and returns the path of that entry file.
 fn add_entry(path: &Path, state: PathState, target: &[u8]) -> Option<Name> {
     let name = own_file(layout::PATH, Some(layout::hash(path.as_bytes().iter().copied())));
     if RECORDED.load(Relaxed) >= layout::MAX_PATHS {
@@ -164,7 +164,7 @@ fn note(reads: bool, path: &Path) -> Option<(u32, Text<1024>)> {
     Some((kind, target))
 }
 
-/// The program reads what the entry describes, which is now in this state.
+/// Marks a path's entry as read, and saves the file's contents or the directory's listing. `now` is the path's current state.
 fn note_reading(entry: &File, path: &Path, now: PathState) -> Option<()> {
     let mut buffer = [0_u8; 1024];
     // SAFETY: a buffer of ours.

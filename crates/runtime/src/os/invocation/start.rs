@@ -1,4 +1,4 @@
-//! The start of a recorded program: its command line, and the choice between a native run and an observed one.
+//! Handles the start of a recorded program: saves its command line, and decides whether it runs natively or observed by the runtime.
 
 use super::{File, Name, attach, descriptor_status, invocation, mark, own_file, paths, status, stdin};
 use crate::base::bytes::c_string;
@@ -14,14 +14,14 @@ use libc::c_char;
 
 type Strings = *const *const c_char;
 
-/// Under a larger limit of the stack, the kernel puts mappings where they have no shadow.
+/// The largest stack limit for an observed run. With a larger one, the kernel puts mappings at addresses that have no shadow memory.
 const MAX_STACK: u64 = 1 << 30;
 
 /// The arguments and the environment of an observed process, until the program's own code runs.
 static STARTING: Shared<Cell<Option<(Strings, Strings)>>> = Shared::cell(None);
 
 /// # Safety
-/// It is a list of C strings that ends in a null pointer.
+/// `list` is a list of C strings that ends in a null pointer.
 unsafe fn strings<'a>(list: Strings) -> impl Iterator<Item = &'a [u8]> {
     // SAFETY: the caller's promise.
     (0..).map_while(move |n| unsafe { (!(*list.add(n)).is_null()).then(|| c_string(*list.add(n))) })
@@ -39,7 +39,7 @@ fn exists(path: &Name) -> bool {
     status(libc::AT_FDCWD, path.as_ptr(), 0).is_some()
 }
 
-/// The directory of the command that this process runs under, if any.
+/// The recording directory of the test command that this process runs under, if any.
 fn command_directory(named: Option<&[u8]>, mark: Option<Mark>) -> Option<Name> {
     let mut directory = Name::EMPTY;
     match (named, mark) {
@@ -79,7 +79,7 @@ fn new_invocation(command: &Name) -> Option<u32> {
     (result == 0).then_some(id)
 }
 
-/// A process starts without a plan. Records it if it runs under a test command, and does not return if it is to be observed.
+/// Called when a process starts without a plan. Records it if it runs under a test command, and does not return if it is to be observed.
 ///
 /// # Safety
 /// The lists are the dynamic loader's, and no code of the program has run.
@@ -215,7 +215,7 @@ unsafe fn restart<'a>(arguments: Strings, variables: impl Iterator<Item = &'a [u
     unsafe { sys!(libc::SYS_execve, file.as_ptr(), arguments, variables.as_ptr()) };
 }
 
-/// A process starts under the plan of observed runs, with this record file.
+/// Resumes the recording in a process that was restarted under the plan for observed runs. `record` is the path of its record file.
 pub fn attach_observed(record: &[u8], arguments: Strings, environment: Strings) {
     let above = |levels: usize| {
         let mut directory = Name::EMPTY;
@@ -226,13 +226,13 @@ pub fn attach_observed(record: &[u8], arguments: Strings, environment: Strings) 
     STARTING.set(Some((arguments, environment)));
 }
 
-/// The program's own code is about to run.
+/// Notes that the program's own code is about to run, after which the process can no longer be restarted natively.
 pub fn has_started() {
     STARTING.set(None);
 }
 
-/// The runtime cannot control this process. If it is an observed one that has not begun, it runs natively instead, since the
-/// command needs its result.
+/// Called when the runtime cannot control this process. An observed process whose own code has not run yet is restarted natively, since the
+/// test command needs its result.
 pub fn fall_back() {
     let Some((arguments, environment)) = STARTING.take() else {
         return;

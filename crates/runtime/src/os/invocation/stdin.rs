@@ -1,4 +1,4 @@
-//! Keeps the standard input of a recorded program.
+//! Saves a copy of the standard input of a recorded program.
 //!
 //! A file is copied. A pipe is replaced by another one, which a helper process fills. The helper takes data from the real pipe
 //! only after the program has read it, because a script may read the rest (`while read line; do program; done`). Once the
@@ -10,18 +10,18 @@ use core::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use deadheat_wire::invocation::{self as layout, marker};
 use libc::c_int;
 
-/// A pipe of this size holds one buffer, so it is writable only when the program has read all.
+/// The size of a pipe that holds just one buffer. Such a pipe is writable only when the program has read all of its data.
 const PAGE: usize = 4096;
-/// The buffers that the program must have read before the helper copies ahead.
+/// The number of pipe buffers that the program must have read before the helper process starts to read ahead.
 const CAREFUL_BUFFERS: u32 = 16;
 const PIPE_SIZE: usize = 64 << 10;
 
-/// The helper's descriptors.
+/// The descriptors of the helper process: the real input pipe, the pipe to the program, and the file with the copy.
 const SOURCE: c_int = 0;
 const SINK: c_int = 1;
 const COPY: c_int = 2;
 
-/// The position in standard input at the start, if it is a file.
+/// The offset of standard input at the start of the process, or -1 if it is not a regular file.
 static POSITION: AtomicI64 = AtomicI64::new(-1);
 
 fn position() -> i64 {
@@ -29,7 +29,7 @@ fn position() -> i64 {
     unsafe { sys!(libc::SYS_lseek, 0i32, 0usize, libc::SEEK_CUR) as i64 }
 }
 
-/// At the start of the process. Any other kind of input counts as empty.
+/// Starts to save standard input, at the start of the process. Input that is neither a regular file nor a pipe counts as empty.
 pub(super) fn record() {
     let kind = descriptor_status(0).map_or(0, |input| input.st_mode & libc::S_IFMT);
     if kind != libc::S_IFREG && kind != libc::S_IFIFO {
@@ -46,7 +46,7 @@ pub(super) fn record() {
     }
 }
 
-/// At the exit of the process.
+/// At the exit of the process, marks the invocation if standard input is a file whose offset has not moved.
 pub(super) fn note_if_unread() {
     if POSITION.load(Relaxed) >= 0 && POSITION.load(Relaxed) == position() {
         mark(marker::STDIN_UNREAD, None);
@@ -82,7 +82,7 @@ fn replace_pipe(copy: &File) -> Option<()> {
     }
 }
 
-/// The helper process. It ends with the input, or when the program has closed its end.
+/// The body of the helper process, which forwards and saves standard input. It exits at end of input, or when the program closes its pipe.
 fn help(sink: c_int, copy: c_int) -> ! {
     let (all_signals, mut buffer) = (u64::MAX, alloc::vec![0_u8; PIPE_SIZE]);
     // SAFETY: system calls on buffers of ours.

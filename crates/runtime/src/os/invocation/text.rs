@@ -1,6 +1,6 @@
 //! Paths that are built without allocating, since any thread or signal handler of a native run may need one.
 
-/// At most `N - 1` bytes, and a NUL. Text that does not fit makes it empty for good, which names no file.
+/// An inline string of at most `N - 1` bytes and a NUL. After an overflow it stays empty, and so names no file.
 #[derive(Clone)]
 pub struct Text<const N: usize> {
     bytes: [u8; N],
@@ -37,14 +37,14 @@ impl<const N: usize> Text<N> {
         self.push([b'0' + (number % 10) as u8])
     }
 
-    /// Replaces the text by what a system call writes into the buffer; it returns the length, or an error.
+    /// Replaces the text by what `call`, a system call, writes into the buffer. `call` returns the length, or a negative error.
     pub fn fill(&mut self, call: impl FnOnce(*mut u8, usize) -> isize) -> Option<()> {
         self.len = usize::try_from(call(self.bytes.as_mut_ptr(), N - 1)).ok()?;
         self.bytes[self.len] = 0;
         Some(())
     }
 
-    /// Keeps the first bytes.
+    /// Shortens the text to at most `len` bytes.
     pub fn truncate(&mut self, len: usize) {
         if len < self.as_bytes().len() {
             (self.bytes[len], self.len) = (0, len);

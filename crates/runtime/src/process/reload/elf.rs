@@ -67,7 +67,7 @@ impl File {
         self.segments.iter().filter(move |segment| segment.p_type == kind)
     }
 
-    /// Maps the segments.
+    /// Maps the file's loadable segments with this load bias.
     ///
     /// # Safety
     /// Whatever is mapped at their addresses is replaced.

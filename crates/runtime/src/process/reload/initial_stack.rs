@@ -3,15 +3,15 @@
 use crate::base::bytes::c_string;
 use libc::c_char;
 
-/// Bytes at `AT_RANDOM`.
+/// The number of random bytes that the auxiliary vector's `AT_RANDOM` points to.
 const RANDOM_BYTES: usize = 16;
 
-/// The words of an initial stack.
+/// The argument list, environment and auxiliary vector on the stack that a process starts with.
 pub struct InitialStack {
-    /// Arguments and environment, each followed by 0.
+    /// The pointers to the arguments and to the environment variables. Each of the two lists ends with 0.
     strings: &'static [u64],
     count: u64,
-    /// Keys and values, up to and including `AT_NULL`.
+    /// The keys and values of the auxiliary vector, up to and including `AT_NULL`.
     auxiliary: &'static [[u64; 2]],
 }
 

@@ -1,4 +1,5 @@
-//! A server of runs at the end of the start-up ([`crate::process::start_up`]), so that a long start-up is executed once.
+//! A checkpoint: a server that forks runs at the end of the start-up ([`crate::process::start_up`]), so that a long start-up is executed
+//! once.
 //!
 //! The server is an ordinary run until it is about to create its first thread. Its forks keep its files: the tool resets
 //! the record file and the outputs between runs, and each fork resets the file offsets that it shares with the server.
@@ -23,10 +24,10 @@ use core::ffi::CStr;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_wire::server::{NOTE_FILE, SOCKET_FILE};
 
-/// The run's directory with a final slash, if this process is to serve.
+/// The run's directory with a final slash, if this process is to become a checkpoint server.
 static DIRECTORY: Held<Option<Vec<u8>>> = Held::new(None);
-/// Descriptors above the standard ones that the tool inherited and passed on, with device and inode. Runs from scratch
-/// share them too.
+/// The descriptors above the standard ones that the tool inherited and passed on, each with its device and inode. Runs that are started
+/// from scratch share them too.
 static INHERITED: Held<Vec<(i32, u64, u64)>> = Held::new(Vec::new());
 
 /// An open file as it is at the checkpoint.
@@ -36,7 +37,7 @@ struct OpenFile {
     offset: isize,
 }
 
-/// This process serves at the end of its start-up. `plan` is the path of its plan.
+/// Prepares this process to become a checkpoint server at the end of its start-up. `plan` is the path of its plan.
 pub fn prepare(plan: &[u8]) {
     file_changes::set_checkpoint(true);
     let name = plan.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1);
@@ -50,7 +51,8 @@ pub fn prepare(plan: &[u8]) {
         .extend(inherited.map(|(fd, file)| (fd, file.st_dev, file.st_ino)));
 }
 
-/// Serves if this process was started for that. Returns in each fork, with the plan of its run in force.
+/// Takes a snapshot or becomes a checkpoint server, if this process was started for that. Returns in each run, with that run's plan in
+/// force.
 pub fn serve(main: &Thread) {
     if !site::has_calls() && super::worker::take_snapshot() {
         start::replace_plan(b"");
@@ -126,7 +128,7 @@ fn can_be_forked() -> bool {
         && contents(c"/proc/self/smaps").is_some_and(|maps| has_private_memory(&maps))
 }
 
-/// Whether, by `/proc/self/smaps`, a fork gets a copy of all writable memory but the record file.
+/// Whether a fork gets a private copy of all writable memory except the record file. `maps` is the text of `/proc/self/smaps`.
 fn has_private_memory(maps: &[u8]) -> bool {
     let mut shared = 0;
     for flags in maps
@@ -145,7 +147,7 @@ fn has_private_memory(maps: &[u8]) -> bool {
 
 /// The open files, if offsets and flags are all that a run can change in them. The tool resets the `outputs`.
 fn open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<OpenFile>> {
-    /// `/dev/null`, `/dev/zero`, `/dev/urandom` and their kind.
+    /// The major device number of `/dev/null`, `/dev/zero`, `/dev/urandom` and similar devices.
     const MEMORY_DEVICES: u32 = 1;
     let mut files = Vec::new();
     for (fd, file) in descriptors()? {
@@ -200,7 +202,7 @@ fn open(path: &[u8], flags: i32) -> i32 {
     unsafe { sys!(libc::SYS_open, path.as_ptr(), flags | libc::O_CLOEXEC, 0i32) as i32 }
 }
 
-/// The contents of a file that does not know its size.
+/// Reads a whole file whose size is not known in advance, such as one in `/proc`.
 fn contents(path: &CStr) -> Option<Vec<u8>> {
     const CHUNK: usize = 16 << 10;
     let fd = open(path.to_bytes_with_nul(), libc::O_RDONLY);
