@@ -1,18 +1,19 @@
-//! Findings under several inputs as one list.
+//! Merges the findings of several inputs into one list.
 
 use crate::findings::bad_end;
 use deadheat_model::Verdict;
 use deadheat_report::Finding;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// The findings under several inputs, each once.
+/// Merges the findings of several inputs, so that each appears once.
 pub fn united(findings: impl IntoIterator<Item = Finding>) -> Vec<Finding> {
     let mut all = BTreeMap::new();
     findings.into_iter().for_each(|finding| add(&mut all, finding));
     each_once(all)
 }
 
-/// Without the bad ends that are the harm of a race which their input has too, though another input showed it.
+/// Lists the merged findings. Drops a failure that is attributed to a harmful race which all of its inputs show too, even if the race was
+/// shown to be harmful with another input.
 pub fn each_once(all: BTreeMap<String, Finding>) -> Vec<Finding> {
     let mut all: Vec<Finding> = all.into_values().map(tidied).collect();
     let harms = |f: &&Finding| f.verdict == Verdict::Harmful && !f.accesses.is_empty();
@@ -31,7 +32,7 @@ pub(crate) fn showing_inputs(finding: &Finding) -> impl Iterator<Item = &String>
     all.filter(|id| !finding.predicting_inputs.contains(*id))
 }
 
-/// Adds a finding to those known by their fingerprints.
+/// Adds a finding to a map keyed by fingerprint, merging it with an existing entry for the same bug.
 pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
     if let Some(known) = all
         .get(&finding.fingerprint)
@@ -45,7 +46,7 @@ pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
     all.insert(finding.fingerprint.clone(), finding);
 }
 
-/// The stronger verdict stands. Of equal ones, the first that has a story does. The other input is noted.
+/// Merges two findings of one bug. Keeps the stronger verdict or, on a tie, the first with a trace, and adds the other's inputs.
 fn merged(first: Finding, second: Finding) -> Finding {
     let is_shown = |finding: &Finding| finding.counts_as() > Verdict::Suspected || finding.unproven.is_some();
     let rank = |finding: &Finding| {
@@ -80,14 +81,14 @@ fn merged(first: Finding, second: Finding) -> Finding {
     better
 }
 
-/// A finding that names each input once.
+/// Removes duplicates from the finding's list of inputs.
 fn tidied(mut finding: Finding) -> Finding {
     let mut named: HashSet<String> = finding.input.iter().map(|own| own.id.clone()).collect();
     finding.inputs.retain(|id| named.insert(id.clone()));
     finding
 }
 
-/// Takes out the warnings that one input left suspected, and whose lines another has shown to race.
+/// Removes the findings that are only suspected with one input if another input has proven a race between the same lines.
 pub fn leave_out_proven(findings: &mut Vec<Finding>) {
     let lines =
         |f: &Finding| -> BTreeSet<(String, u32)> { f.accesses.iter().map(|a| (a.file.clone(), a.line)).collect() };

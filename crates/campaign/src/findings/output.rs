@@ -1,9 +1,9 @@
-//! What a failing program said about its failure.
+//! Extracts the lines of a failing program's output that explain its failure.
 
 use deadheat_confirm::failed_checks::is_failed_check;
 use deadheat_confirm::{Outcome, Run};
 
-/// The most lines, and the most characters of each.
+/// The maximum number of output lines that a finding quotes.
 const LINES: usize = 8;
 const COLUMNS: usize = 200;
 
@@ -15,7 +15,7 @@ pub fn without_colours(text: &str) -> String {
     [first].into_iter().chain(rest).collect()
 }
 
-/// The lines of a run's output that explain how it failed; none where the failure's own text does.
+/// The lines of a run's output that explain how it failed. Empty if the description of the failure already says it all.
 pub fn of_failure(run: &Run) -> Vec<String> {
     let (stdout, stderr) = (run.stdout.text(), run.stderr.text());
     let lines = |text: &str| -> Vec<String> {

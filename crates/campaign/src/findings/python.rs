@@ -1,9 +1,9 @@
-//! Stacks and objects as a Python developer knows them.
+//! Presents stacks and objects in Python's terms, hiding the interpreter's internals.
 
 use deadheat_report::finding::Frame;
 use deadheat_wire::python::{LAUNCHER, Label};
 
-/// The frame that a label stands for, if it is that of Python code.
+/// Converts a label recorded by the runtime to a stack frame, if the label describes a frame of Python code.
 pub(super) fn frame(label: &Label) -> Option<Frame> {
     let Label::Frame { function, file, line } = label else {
         return None;
@@ -25,7 +25,7 @@ pub(super) fn is_interpreter(frame: &Frame) -> bool {
     file == LAUNCHER || deadheat_model::Known::Interpreter.starts(file)
 }
 
-/// Leaves of the interpreter's frames only the functions that an extension has called, without their sources.
+/// Removes the interpreter's frames, except for functions that an extension called directly, which lose their source locations.
 pub(super) fn fold_interpreter(frames: &mut Vec<Frame>) {
     if !frames.iter().any(is_interpreter) {
         return;
@@ -47,7 +47,7 @@ pub(super) fn fold_interpreter(frames: &mut Vec<Frame>) {
     });
 }
 
-/// The name of an address in an object of this type.
+/// Describes an address inside the Python object of type `of_type` that begins at `start`.
 pub(super) fn object_name(of_type: &str, start: u64, address: u64) -> String {
     match address.wrapping_sub(start) {
         0 => format!("`{of_type}` at {start:#x}"),

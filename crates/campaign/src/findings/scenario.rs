@@ -9,11 +9,11 @@ use deadheat_report::Finding;
 use deadheat_report::scenario::{Call, Exemption, Outcome, Scenario, Source, Violation, regression_test};
 use std::collections::BTreeSet;
 
-/// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
+/// The maximum number of distinct outcomes of serial runs that a finding keeps.
 const MAX_ALLOWED: usize = 64;
 const MAX_EXEMPTIONS: usize = 2;
 
-/// What the serial runs have against a run.
+/// The violation, if any, that was found by comparing a concurrent run with the serial runs of its scenario.
 pub fn violation(run: &Run) -> Option<Violation> {
     match run.records.generated.verdict? {
         Verdict::WrongResults => Some(Violation::NotLinearizable),
@@ -33,7 +33,7 @@ fn outcomes(history: &History) -> Vec<Outcome> {
     history.entries.iter().map(outcome).collect()
 }
 
-/// A result up to its first number, which may be a payload.
+/// The text of a call's result up to its first digit. The number is cut off because it may be a payload value.
 fn beginning(result: &str) -> &str {
     result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default()
 }
@@ -45,7 +45,7 @@ fn may_be_failure(arguments: &[Domain], result: &str) -> bool {
     !has_added && is_failure(result.trim_start_matches('('))
 }
 
-/// The name under which an operation is exempted. The polls of a future follow its rules.
+/// The operation name that exemption rules use. The `.poll` and `.await` operations of a future use the future's name.
 fn rule_name(test: &Description, operation: usize) -> &str {
     let name = &*test.operations[operation].name;
     let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
@@ -54,7 +54,7 @@ fn rule_name(test: &Description, operation: usize) -> &str {
         .unwrap_or(name)
 }
 
-/// The single rules with which wrong results would pass. Those that hide least come first.
+/// The exemption rules each of which would alone make the run's wrong results pass. The narrowest rules come first.
 fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     let test = &executed.test.description;
     let passes = |change: &dyn Fn(&mut Description)| {
@@ -82,7 +82,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     failing
 }
 
-/// Whether a call only observes: it adds nothing, and a second one right after it has the same result.
+/// Whether a call only observes the data structure: it adds nothing, and repeating it at once gives the same result.
 fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
     let (scenario, test) = (&executed.scenario, &executed.test.description);
     let Some((part, call)) = scenario.calls().nth(number) else {
@@ -104,8 +104,8 @@ fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
     })
 }
 
-/// The operations whose results are only not atomic, if that is all that is wrong: while another call was under way, they observed a
-/// state that never was, or failed without an effect. The structure's state is then still right.
+/// Returns the operations whose results are not atomic, if nothing else is wrong: while overlapping another call, they observed a state
+/// that never existed, or failed without an effect. The data structure's state is then still correct.
 pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     let (test, history) = (&executed.test.description, &executed.history);
     let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
@@ -137,7 +137,7 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     Some(names.into_iter().collect())
 }
 
-/// Whether no order gives the results of these operations, whatever the other calls return. An example is an empty queue after a
+/// Whether no serial order gives the results of these operations, whatever the other calls return. An example is an empty queue after a
 /// finished push. Callers rely on such results more often than on those that only contradict other results.
 pub fn is_plainly_wrong(stage: &Stage, executed: &Executed, operations: &[String]) -> bool {
     let test = &executed.test.description;
@@ -194,7 +194,7 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
     (blamed.into_iter().collect(), exemptions)
 }
 
-/// Pairs of calls in their order in real time, of which each serial run with the same results reverses one.
+/// Chooses pairs of calls that were ordered in real time, such that every serial run with the same results reverses one of them.
 fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
     let reverses = |run: &History, &(a, b): &(usize, usize)| is_before(run.entries[b].called, run.entries[a].called);
@@ -221,7 +221,7 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     }
 }
 
-/// The scenario of a run that shows this finding.
+/// Describes the scenario (the calls of each thread and their results) of the run that shows this finding.
 pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
     let (test, violation) = (&executed.test.description, violation(run));
     // A call may also stay blocked because another has failed without a reason.

@@ -8,10 +8,10 @@ use deadheat_report::finding::Frame;
 use deadheat_report::task::Task;
 use deadheat_wire::record::{Contended, Held, Waiting};
 
-/// The most tasks that a finding lists.
+/// The maximum number of async tasks that a finding lists.
 const MAX_TASKS: usize = 32;
 
-/// What a stuck run left.
+/// The waiting threads and suspended tasks at the end of a run that deadlocked or hung.
 pub(crate) struct Stuck {
     pub process: usize,
     pub threads: Vec<Waiting>,
@@ -21,7 +21,7 @@ pub(crate) struct Stuck {
 }
 
 impl Stuck {
-    /// None if the run is not stuck.
+    /// Collects the waiting threads and tasks of the proof's run. Returns `None` if the run neither deadlocked nor hung.
     pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<Stuck> {
         let records = &shown.run.records;
         let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
@@ -57,8 +57,8 @@ fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
     described.stack(&thread.stack, false).iter().any(is_slow_path)
 }
 
-/// A semaphore that is made of an atomic word looks like a lock that its last taker holds. It serves as one only if that is another
-/// thread, which waits for a lock in turn.
+/// Relabels a thread's wait for a lock as a wait for a semaphore where its stack shows one. A semaphore built on an atomic word looks like
+/// a lock held by its last taker. It stays a lock only if that is another thread, which itself waits for a lock.
 fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index: usize) {
     let waiter = &threads[index];
     let WaitReason::Object(ObjectKind::LockWord, word) = waiter.reason else {
@@ -78,7 +78,7 @@ fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index:
     }
 }
 
-/// If the thread sleeps in the slow path of a lock, it waits for that lock and not for the futex below it.
+/// If a thread sleeps in the slow path of a lock, records it as waiting for that lock instead of the underlying futex.
 fn name_lock(described: &mut Described<'_>, threads: &mut [Waiting], contended: &Contended) {
     let Some(sleeper) = threads.iter_mut().find(|t| t.thread == contended.thread) else {
         return;

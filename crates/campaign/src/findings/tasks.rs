@@ -1,7 +1,7 @@
 //! The async tasks and coroutines of a run: their numbers, where they were spawned, and who holds the locks that they wait for.
 //!
-//! An async lock is made of atomics and of ordinary locks, so its holder is derived from the trace. The lock is known by the first
-//! address that a call touches. Its holder is the last one to call it who has not released it since, and does not still wait.
+//! An async lock is made of atomics and of ordinary locks, so its holder is derived from the trace. The lock is identified by the first
+//! address that a call touches. Its holder is the last caller that has not released it since, and does not still wait.
 
 use crate::findings::describe::Described;
 use deadheat_confirm::minimise::Story;
@@ -13,7 +13,7 @@ use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::record::{Memory, Step};
 use std::collections::{BTreeSet, HashMap};
 
-/// The number of the task whose block starts here.
+/// The 1-based number of the async task whose heap block starts at address `block`.
 pub(super) fn number(details: &StepDetails, block: Option<u64>) -> Option<u32> {
     let is_it = |memory: &Memory| matches!(memory, Memory::Heap { start, .. } if Some(*start) == block);
     Some(details.tasks.iter().rposition(is_it)? as u32 + 1)
@@ -26,7 +26,7 @@ fn spawned(described: &mut Described<'_>, block: &Memory) -> Vec<Frame> {
     }
 }
 
-/// The tasks that these events name.
+/// The async tasks that these trace events belong to, each with the stack at which it was spawned.
 pub(super) fn traced(described: &mut Described<'_>, details: &StepDetails, events: &[Event]) -> Vec<TracedTask> {
     let numbers: BTreeSet<u32> = events.iter().filter_map(|event| event.task).collect();
     let task = |number: u32| TracedTask {
@@ -36,7 +36,7 @@ pub(super) fn traced(described: &mut Described<'_>, details: &StepDetails, event
     numbers.into_iter().map(task).collect()
 }
 
-/// The tasks of a stuck run.
+/// The suspended async tasks of a deadlocked or hung run, with the holders of the locks they await if the trace shows them.
 pub(super) fn suspended<'a>(
     described: &mut Described<'_>,
     recorded: impl Iterator<Item = &'a SuspendedTask>,
@@ -65,11 +65,11 @@ pub(super) fn suspended<'a>(
     tasks
 }
 
-/// The steps that a task makes in a row inside one function of a lock.
+/// One call of an async lock's function: the consecutive steps that a task makes inside it.
 struct LockCall {
     by: Holder,
     releases: bool,
-    /// What it touches outside the tasks' own memory, in order.
+    /// The addresses that the call touches outside the tasks' own memory, in order.
     addresses: Vec<u64>,
 }
 
@@ -78,7 +78,7 @@ impl LockCall {
         self.by.task == other.task && (other.task.is_some() || self.by.thread == other.thread)
     }
 
-    /// Whether the task is suspended in a call like this one.
+    /// Whether `task` made this call to acquire a lock and is suspended at the same source line.
     fn suspends(&self, task: &Task) -> bool {
         let is_here = |at: &Frame| (&at.file, at.line) == (&self.by.at.file, self.by.at.line);
         !self.releases && task.number == self.by.task && task.await_point().is_some_and(is_here)

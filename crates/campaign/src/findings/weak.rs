@@ -1,4 +1,4 @@
-//! The stale reads of a run, with names and places.
+//! Describes the stale reads of a weak-memory run, with variable names and source locations.
 
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
@@ -8,11 +8,11 @@ use deadheat_report::object_name::Name;
 use deadheat_report::weak::{Change, Operation, StaleRead, WeakMemory};
 use deadheat_wire::weak::AtomicOperation;
 
-/// The most stale reads that a finding lists.
+/// The maximum number of stale reads that a finding lists.
 const MAX_READS: usize = 16;
 
 impl Names<'_> {
-    /// `None` if the run has no stale read and no spurious failure.
+    /// Describes the weak-memory behaviour of the proof's run. `None` if it has no stale read and no spurious failure.
     pub fn weak_memory(&mut self, shown: &Proof) -> Option<WeakMemory> {
         let records = &shown.run.records;
         let weak = records.weak.as_ref().filter(|weak| !weak.reads.is_empty())?;
@@ -44,7 +44,7 @@ impl Names<'_> {
     }
 }
 
-/// The name of an atomic. Only the steps of a trace know the memory of one that is on a stack.
+/// The name of the atomic variable at `address`. One that is on a stack can be named only from the steps of a trace.
 fn variable(described: &mut Described<'_>, address: u64, shown: &Proof) -> Name {
     let mut steps = shown.story.iter().flat_map(|story| &story.steps);
     match steps.find(|step| step.access.is_some_and(|access| access.bytes.start == address)) {

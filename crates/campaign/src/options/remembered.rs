@@ -2,8 +2,8 @@
 //!
 //! They are stored under the finding's replay token, which names one execution of one build with one input.
 //!
-//! A store may come from someone else, and a replay neither runs a check nor leaves the isolation by itself. So whoever gives such
-//! an option also gets a mark in their own cache, and a stored option counts only with its mark.
+//! A store may come from someone else, so stored options alone must not run a check command or turn off isolation. Giving such an option
+//! therefore also writes a marker file to the user's own cache, and a stored option applies only if its marker exists.
 
 use crate::predict::earlier::HandedOn;
 use crate::program::hash::Fnv;
@@ -17,30 +17,30 @@ use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How a finding was made.
+/// The options and the test with which a finding was made, stored so that `deadheat verify` can use them again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Remembered {
-    /// The options that a configuration file can have too.
+    /// The command-line options that a configuration file can also set.
     pub command_line: CommandLine,
-    /// `--check`.
+    /// The shell command of `--check`, which runs after each run.
     pub check: Option<String>,
-    /// `--expect-output same`.
+    /// Whether `--expect-output same` was given.
     pub same_output: bool,
-    /// `--no-isolation`.
+    /// Whether `--no-isolation` was given.
     pub no_isolation: bool,
-    /// `--memory-model`.
+    /// The value of `--memory-model`.
     pub memory_model: MemoryModel,
-    /// `--max-spurious`.
+    /// The value of `--max-spurious`.
     pub max_spurious: u32,
-    /// `--switch`, in 1/1024.
+    /// The value of `--switch`: the probability of a thread switch at a scheduling point, in units of 1/1024.
     pub switch: u32,
-    /// The test of a suite that has shown it.
+    /// The test that showed the finding, if it was found in a test suite.
     pub test: Option<RememberedTest>,
-    /// The threads that the program started under the default schedule; 0 if that is not known.
+    /// The number of threads that the program started under the default schedule; 0 if that is not known.
     pub threads: usize,
 }
 
-/// What the command line has, before a configuration file adds its defaults. Paths are absolute.
+/// The options as given on the command line, before a configuration file adds its defaults. Paths are absolute.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CommandLine {
@@ -48,22 +48,22 @@ pub struct CommandLine {
     pub configuration: Configuration,
     /// `--effort`, or the one that `--require-exhaustive` implies.
     pub effort: Option<Effort>,
-    /// `--timeout`.
+    /// The value of `--timeout`.
     pub timeout: Option<Duration>,
-    /// `--suppressions`.
+    /// The file given with `--suppressions`.
     pub suppressions: Option<PathBuf>,
-    /// `--baseline`.
+    /// The file given with `--baseline`.
     pub baseline: Option<PathBuf>,
 }
 
 /// Which configuration file a command uses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Configuration {
-    /// None.
+    /// No configuration file is used.
     Ignored,
-    /// This file.
+    /// The configuration file at this path is used.
     File(PathBuf),
-    /// The first one in or above these directories, and then the current one.
+    /// The first configuration file in or above these directories is used, or else the first in or above the current directory.
     Nearest(Vec<PathBuf>),
 }
 
@@ -73,25 +73,25 @@ impl Default for Configuration {
     }
 }
 
-/// A test of a suite.
+/// The stored description of the test of a suite that showed a finding.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RememberedTest {
-    /// Its name in reports.
+    /// The test's name in reports.
     pub name: String,
-    /// The command that it was split from, or else its executable.
+    /// The command that the test was split from, or else the test's executable.
     pub group: String,
-    /// Its CTest labels or Meson suites.
+    /// The test's CTest labels or Meson suites.
     pub labels: Vec<String>,
-    /// The build system's test whose script has started it.
+    /// The build system's test whose script started this test, if any.
     pub script: Option<String>,
-    /// Its entry in a build system's list of tests.
+    /// The test's entry in a build system's list of tests.
     pub listing: Option<Listing>,
-    /// Its search had a share of the suite's price in place of a budget.
+    /// Whether the test's search was limited by its share of the suite's default budget of work, instead of by a time budget.
     pub had_price: bool,
-    /// It started its threads, and also reported that it skips itself.
+    /// Whether the test started its threads but also reported that it was skipped.
     pub skipped_in_part: bool,
-    /// The seconds that all its runs took.
+    /// The total duration of the test's runs, in seconds.
     pub seconds: f64,
 }
 
@@ -106,7 +106,7 @@ pub struct Listing {
     pub name: String,
 }
 
-/// A stored option that does more than a replay would.
+/// A stored option that runs a command or turns off isolation, and so applies only if this user has given it before.
 #[derive(Clone, Copy, Debug)]
 pub enum Privilege<'a> {
     /// This shell command runs after each run.
@@ -123,8 +123,8 @@ impl Remembered {
             .chain(self.no_isolation.then_some(Privilege::NoIsolation))
     }
 
-    /// A hunt also reports the stored findings of its build, which its own options might not have shown. So the options
-    /// that an execution was first found with stay.
+    /// Merges these options with the `earlier` ones for the same execution. A hunt also reports the stored findings of its build, which its
+    /// own options might not have shown, so the options that first found an execution are kept.
     fn after(mut self, earlier: Remembered) -> Remembered {
         self.check = earlier.check.or(self.check);
         self.same_output |= earlier.same_output;
@@ -145,7 +145,7 @@ fn subject(finding: &Finding) -> Option<Subject> {
 }
 
 impl Store {
-    /// Keeps how the findings of one hunt were made.
+    /// Stores the options with which the findings of one hunt were made.
     pub fn remember(&self, report: &Report, hunt: &HandedOn, mut how: Remembered) -> Result<(), StoreError> {
         how.threads = hunt.threads;
         let subjects: Vec<Subject> = report.findings.iter().filter_map(subject).collect();
@@ -167,7 +167,7 @@ impl Store {
         })
     }
 
-    /// How a finding was made, unless an earlier version has stored it or its hunt was killed.
+    /// The stored options with which a finding was made. `None` if an older version stored the finding or its hunt was killed.
     pub fn remembered(&self, finding: &Finding) -> Result<Option<Remembered>, StoreError> {
         subject(finding).map_or(Ok(None), |subject| self.note(subject))
     }

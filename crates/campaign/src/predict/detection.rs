@@ -1,9 +1,9 @@
-//! The runs of detection under one schedule.
+//! The runs that detect race candidates under one schedule.
 //!
-//! A pass takes one run to find the granules with a suspicious pair and, if there are any, a second run of the same
-//! schedule to find the statements. The hybrid pass ignores the order of critical sections, so it also lists every
-//! object that is handed from thread to thread under a lock. The reads-from pass leaves those out. It is the cheaper
-//! one for programs with such hand-offs, because it rarely needs its second run.
+//! A pass takes one run to flag the granules (small units of memory) with a possible race and, if there are any, a second run of the same
+//! schedule to find the statements. The hybrid pass ignores the order of critical sections, so it also lists every object that is handed
+//! from thread to thread under a lock. The reads-from pass leaves those out. It is the cheaper one for programs with such hand-offs,
+//! because it rarely needs its second run.
 
 use deadheat_confirm::run::plans::recorded_schedule;
 use deadheat_confirm::{Executor, Outcome, Records, Run, RunError};
@@ -13,20 +13,20 @@ use deadheat_wire::python::Label;
 use deadheat_wire::record::Notice;
 use std::collections::HashMap;
 
-/// Flagged granules per signature.
+/// The maximum number of memory granules that a first detection run flags for one signature.
 const PER_SIGNATURE: u32 = 256;
 
-/// Accesses that the hybrid pass records if the reads-from pass follows: about a tenth of a second.
+/// The number of accesses that the hybrid pass records if the reads-from pass follows: about a tenth of a second's worth.
 const LISTED_ACCESSES: u64 = 500_000;
 
-/// How often first runs have shown each suspicion (a statement at a granule), where second runs are too long to make
-/// every time. Some suspicions come back in every schedule: a known race, or two variables in one granule. A second run
-/// is made when a suspicion appears for the first, fourth, sixteenth time and so on.
+/// Counts how often first detection runs have flagged each statement at each memory granule, for programs whose second runs are too long to
+/// make every time. Some flags recur in every schedule: a known race, or two variables in one granule. A second run is made when a flag
+/// appears for the first, fourth, sixteenth time and so on.
 #[derive(Clone, Debug, Default)]
 pub struct Examined(HashMap<u64, u32>);
 
 impl Examined {
-    /// Counts the suspicions of a first run.
+    /// Counts one more occurrence of each of a first run's flags, which each identify a statement at a memory granule.
     pub fn add(&mut self, suspicions: &[u64]) {
         for suspicion in suspicions {
             *self.0.entry(*suspicion).or_default() += 1;
@@ -40,27 +40,27 @@ impl Examined {
     }
 }
 
-/// A run that listed pairs of statements.
+/// A second detection run, which lists the pairs of statements that may race on the flagged memory.
 #[derive(Clone, Debug)]
 pub struct Listing {
-    /// The run.
+    /// The run, whose records hold the pairs of statements.
     pub run: Run,
-    /// Whether it was of the reads-from pass.
+    /// Whether the run belongs to the reads-from pass, which leaves out objects that are handed over under a lock.
     pub follows_reads: bool,
 }
 
-/// The runs under one schedule.
+/// All race detection runs under one schedule.
 #[derive(Clone, Debug)]
 pub struct Detection {
     /// The plan of the first run.
     pub plan: Plan,
-    /// The first run.
+    /// The first run, which flags the memory granules with a possible race.
     pub first: Run,
-    /// Gives a run in any mode the schedule of the first.
+    /// The recorded schedule of the first run, with which a run in any mode can repeat it.
     pub schedule: Scheduling,
-    /// The runs that listed pairs.
+    /// The second runs, which list the pairs of statements that may race.
     pub listings: Vec<Listing>,
-    /// The first run of the reads-from pass, if that was a second pass.
+    /// The first run of the reads-from pass, if that pass followed the hybrid pass.
     pub ranking: Option<Run>,
 }
 
@@ -78,7 +78,7 @@ fn granules_mode(follows_reads: bool) -> Mode {
 }
 
 impl Detection {
-    /// Makes the first run alone.
+    /// Makes only the first detection run, which flags memory with a possible race.
     pub fn first_run(executor: Executor<'_>, plan: Plan, follows_reads: bool) -> Result<Detection, RunError> {
         let mut plan = Plan {
             mode: granules_mode(follows_reads),
@@ -99,8 +99,8 @@ impl Detection {
         })
     }
 
-    /// Makes the runs. A pass with only `examined` suspicions has no second run. Nor has a first run that was stopped:
-    /// see [`Detection::list_until_stopped`].
+    /// Makes all detection runs for one schedule. A pass has no second run if `examined` covers all its flags, or if a limit stopped its
+    /// first run; for the latter see [`Detection::list_until_stopped`].
     pub fn run(executor: Executor<'_>, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
         Detection::first_run(executor, plan, passes == Passes::ReadsFrom)?.finish(executor, passes, examined)
     }
@@ -151,7 +151,7 @@ impl Detection {
         Ok(self.has_flags())
     }
 
-    /// All runs.
+    /// All runs of this detection: the first run of each pass, and then the second runs.
     pub fn runs(&self) -> impl Iterator<Item = &Run> {
         let listings = self.listings.iter().map(|listing| &listing.run);
         [&self.first].into_iter().chain(&self.ranking).chain(listings)
@@ -217,7 +217,8 @@ impl Detection {
     }
 }
 
-/// A second run watches the addresses that the first one has flagged, so it sees nothing unless both agree in this.
+/// A hash of the addresses of Python's initial objects. A second detection run checks the addresses that the first one flagged, so it
+/// detects nothing unless both runs have the same hash.
 fn python_layout(run: &Run) -> Option<u64> {
     let layouts = run.records.labels.iter().filter(|(_, label)| **label == Label::Layout);
     layouts.map(|(hash, _)| *hash).min()

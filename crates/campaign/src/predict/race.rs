@@ -1,4 +1,4 @@
-//! A candidate and its runs as a finding.
+//! Converts a race candidate and the runs that tested it to a finding.
 
 use crate::findings::bad_end;
 use crate::findings::describe::{Described, Names, ending, verdict};
@@ -12,7 +12,7 @@ use deadheat_report::finding::{Access, Channel, ChannelAtomics, Finding, HandOff
 use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
-    /// The finding of a candidate after what its case has shown.
+    /// Builds the finding for a race candidate from the results of its confirmation runs in `case`.
     pub fn race(&mut self, candidate: &Candidate, case: &Case) -> Finding {
         let verdict = verdict(case);
         let mut finding = Finding {
@@ -55,7 +55,7 @@ impl Names<'_> {
         finding
     }
 
-    /// What the data of a candidate has passed through.
+    /// Describes the unsynchronised write and read through which the second thread learned of the candidate's first access.
     fn channel(&mut self, candidate: &Candidate) -> Option<Channel> {
         let channel = candidate.channel.as_ref()?;
         let mut described = self.of(&candidate.context);
@@ -137,7 +137,7 @@ impl Names<'_> {
     }
 }
 
-/// What one order of a meeting led to.
+/// Describes the values and the outcome of a run that paused both threads at the racing accesses and released them in one order.
 fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
     let (first, second) = if m.arriving_first {
         (&m.arriving, &m.postponed)

@@ -1,4 +1,4 @@
-//! The modules and threads of a process of a run, which give its addresses their names.
+//! The modules and threads of one process of a run, which are needed to symbolise its addresses.
 
 use deadheat_confirm::Records;
 use deadheat_model::{ObjectId, ThreadId};
@@ -7,26 +7,26 @@ use deadheat_wire::record::{Memory, Module, ThreadCreated};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
-/// What is needed of a process of a run to name its addresses and threads.
+/// The data about one process of a run that is needed to name its addresses and threads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Context {
-    /// Which process that is, if not the program's own, see [`Records::told`].
+    /// A description of the process in words, or `None` for the program's main process; see [`Records::told`].
     pub process: Option<String>,
     /// The run's modules, by number.
     pub modules: Vec<Module>,
-    /// The process's of them: numbers, and where they were put.
+    /// The modules loaded in this process, each as its index in `modules` and its load bias.
     pub loaded: Vec<(u16, u64)>,
-    /// Threads.
+    /// The creation records of the threads of the process and of its ancestors.
     pub threads: Vec<ThreadCreated>,
-    /// What decided a run of phase 1.
+    /// The schedule of the run, if it was a run of phase 1 (race prediction).
     pub schedule: Option<Scheduling>,
-    /// Loaded libraries; not stored.
+    /// The paths and load addresses of the loaded libraries; not stored.
     #[serde(skip)]
     pub libraries: Vec<(String, u64)>,
-    /// What objects lie in; not stored.
+    /// The memory region that contains each synchronisation object; not stored.
     #[serde(skip)]
     pub objects: HashMap<ObjectId, Memory>,
-    /// What the labels in stacks stand for; not stored.
+    /// The meaning of each label in the stacks, such as a Python frame; not stored.
     #[serde(skip)]
     pub labels: HashMap<u64, deadheat_wire::python::Label>,
     /// The names that the program gave its threads; not stored.
@@ -56,7 +56,7 @@ impl Context {
         }
     }
 
-    /// The process's modules: number, path, and where it was put.
+    /// The modules loaded in the process, each as its number, path and load bias.
     pub fn loaded(&self) -> impl Iterator<Item = (usize, &str, u64)> {
         self.loaded.iter().filter_map(|(number, bias)| {
             let number = usize::from(*number);

@@ -1,5 +1,5 @@
-//! The suppressions that a program brings: `__tsan_default_suppressions` and, in a build with `-fsanitize=thread`, those
-//! of `__tsan_default_options` and of `TSAN_OPTIONS` in its environment.
+//! Reads the suppressions that come with a program: `__tsan_default_suppressions` and, in a build with `-fsanitize=thread`, those of
+//! `__tsan_default_options` and of `TSAN_OPTIONS` in its environment.
 //!
 //! The functions are not called. Their code is searched for the address of the constant string that they return.
 
@@ -18,16 +18,16 @@ const IGNORELIST_PREFIX: &str = "deadheat-ignorelist:";
 const DEFAULT_SUPPRESSIONS: &str = "__tsan_default_suppressions";
 const DEFAULT_OPTIONS: &str = "__tsan_default_options";
 const VARIABLE: &str = "TSAN_OPTIONS";
-/// A function that only returns a constant is no longer than this, with its frame and its site.
+/// The maximum code size of a function that only returns a constant, including its frame setup and instrumentation.
 const MAX_FUNCTION_BYTES: u64 = 96;
 
-/// What an executable contains.
+/// The suppressions and ThreadSanitizer options that are embedded in an executable.
 #[derive(Clone, Default)]
 struct Embedded {
     suppressions: Suppressions,
-    /// Its default options, if it was built with `-fsanitize=thread`.
+    /// The result of `__tsan_default_options`, if the executable was built with `-fsanitize=thread`.
     options: Option<String>,
-    /// Why some of it cannot be used.
+    /// The reasons why some embedded suppressions or options cannot be used.
     problems: Vec<String>,
 }
 

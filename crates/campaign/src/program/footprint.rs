@@ -1,8 +1,8 @@
 //! The footprint of a test: everything that its runs depended on, as names and one hash. See `docs/cache.md`.
 //!
-//! The names are of the loaded files, the entered functions, the paths and the environment variables. The hash is of what
-//! they stood for, and of the arguments and the standard input. If it is the same for the program as it is now, the same
-//! plans give the same runs: a run can only come to changed code through something that one of those runs used.
+//! The names are those of the loaded files, the entered functions, the paths and the environment variables. The hash covers their contents,
+//! the arguments and the standard input. If the current program gives the same hash, the same plans give the same runs: a run can only
+//! reach changed code through something that one of those runs used.
 //!
 //! Invariant: a footprint holds no value of a variable or an argument and no contents of a file, so it can be shared.
 
@@ -30,7 +30,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
-/// The starts of the names of variables that the C library, the loader or deadheat read without calling `getenv`.
+/// The name prefixes of environment variables that the C library, the loader or deadheat read without calling `getenv`.
 const ALWAYS_READ: [&str; 16] = [
     "DATEMSK",
     "DEADHEAT_",
@@ -50,17 +50,17 @@ const ALWAYS_READ: [&str; 16] = [
     "TZ",
 ];
 
-/// What some runs of a program used, and a hash of it.
+/// The names of the code, files and variables that some runs of a program used, and a hash of their contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footprint {
     names: Names,
-    /// In hexadecimal digits.
+    /// The hash of the contents of everything that the runs used, in hexadecimal.
     hash: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Names {
-    /// Executables and shared libraries.
+    /// The paths of the loaded executables and shared libraries.
     loaded: BTreeSet<String>,
     functions: Functions,
     files: BTreeMap<String, FileUse>,
@@ -74,7 +74,7 @@ struct Names {
 }
 
 impl Footprint {
-    /// Whether the runs of `other` used no code and no variable that those of this footprint did not.
+    /// Whether all code and variables that the runs of `other` used were also used by the runs of this footprint.
     ///
     /// Paths are not compared, since those of temporary files differ from run to run.
     pub fn covers(&self, other: &Footprint) -> bool {
@@ -108,19 +108,19 @@ impl Names {
     }
 }
 
-/// Makes and checks footprints. It keeps what it has read of each version of a file, so one should serve a whole suite.
+/// Computes and checks footprints. Caches what it has read of each version of a file, so one instance should serve a whole suite.
 #[derive(Debug, Default)]
 pub struct Footprints {
     linked: PerFile<Option<Arc<LinkedFile>>>,
     contents: PerFile<Option<u128>>,
     function_hashes: PerFile<Option<Arc<FunctionHashes>>>,
-    /// By the identities of the files.
+    /// The code hashes of each set of loaded files, keyed by the identity hashes of those files.
     code: Mutex<BTreeMap<Vec<u128>, Arc<Code>>>,
     processors: OnceLock<Option<usize>>,
 }
 
 impl Footprints {
-    /// All that the controlled runs of the stage have used so far; none if that cannot be known.
+    /// The footprint of everything that the stage's controlled runs have used so far; `None` if that cannot be determined.
     pub fn of(&self, stage: &Stage) -> Option<Footprint> {
         let usage = stage.usage()?;
         let (footprint, last_change) = self.now(self.names(&usage, &stage.program)?, &stage.program)?;
@@ -128,7 +128,7 @@ impl Footprints {
         (last_change <= usage.since).then_some(footprint)
     }
 
-    /// The footprint of the runs of both; none if either has changed.
+    /// The union of two footprints; `None` if anything in either of them has changed.
     pub fn merged(&self, first: &Footprint, second: &Footprint, program: &Program) -> Option<Footprint> {
         let (merged, _) = self.now(first.names.union(&second.names), program)?;
         (self.is_unchanged(first, program) && self.is_unchanged(second, program)).then_some(merged)
@@ -140,7 +140,7 @@ impl Footprints {
         now.is_some_and(|(now, _)| now.hash == footprint.hash)
     }
 
-    /// Those of these symbols whose functions the runs of the stage have entered; all if that is not known.
+    /// Filters `symbols` to the functions that the stage's runs have entered. Keeps all of them if that is not known.
     pub fn entered_among(&self, stage: &Stage, mut symbols: Vec<String>) -> Vec<String> {
         if let Some(entered) = stage.usage().and_then(|usage| self.entered(&usage)) {
             entered.retain_among(&mut symbols);
@@ -189,7 +189,7 @@ impl Footprints {
         usage.programs.iter().all(is_controlled).then_some(names)
     }
 
-    /// The functions that the runs entered. Of a file without complete marks, that is all.
+    /// The functions that the runs entered. If a file's record of entered functions is incomplete, all its functions count.
     fn entered(&self, usage: &Usage) -> Option<Functions> {
         let marks = usage.marks.iter();
         let marks: Vec<_> = marks.map(|(path, bits)| (path.canonicalize().ok(), bits)).collect();
@@ -206,7 +206,7 @@ impl Footprints {
         Some(Functions::of_keys(keys))
     }
 
-    /// The footprint with these names as things are now, and the time of the last change of its files.
+    /// Computes the footprint for these names from the current state on disk, with the time of the last change to any of its files.
     fn now(&self, names: Names, program: &Program) -> Option<(Footprint, SystemTime)> {
         let mut digest = Digest::default();
         let (chosen, processors) = (&program.chosen, self.processors());
@@ -263,14 +263,14 @@ impl Footprints {
         Some(code.clone())
     }
 
-    /// Programs choose their number of threads by this.
+    /// The number of available processors. It is part of a footprint because programs choose their number of threads by it.
     fn processors(&self) -> Option<usize> {
         let count = || std::thread::available_parallelism().ok().map(usize::from);
         *self.processors.get_or_init(count)
     }
 }
 
-/// The variables that the runs may have read, with their values, by name.
+/// The environment variables that the runs may have read, with their values, sorted by name.
 fn variables<'a>(names: &Names, reach: Reach, program: &'a Program) -> Vec<(&'a OsStr, &'a OsStr)> {
     let has_all = names.has_all_variables || reach >= Reach::Environment;
     let is_read =
@@ -285,7 +285,7 @@ fn variables<'a>(names: &Names, reach: Reach, program: &'a Program) -> Vec<(&'a 
     read
 }
 
-/// None if a name is not UTF-8.
+/// Converts names to strings. Returns `None` if a name is not UTF-8.
 fn texts(names: &BTreeSet<impl AsRef<OsStr>>) -> Option<BTreeSet<String>> {
     names.iter().map(|name| Some(name.as_ref().to_str()?.into())).collect()
 }

@@ -7,7 +7,7 @@ use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
 use std::path::Path;
 
-/// Whether the file has such an instruction, or that cannot be told.
+/// Whether the file's own functions contain a locked instruction, a fence or a system call. Also true if that cannot be determined.
 pub fn are_in(path: &Path) -> bool {
     let Ok(bytes) = deadheat_confirm::run::mapped::map(path) else {
         return true;
@@ -32,7 +32,7 @@ pub fn are_in(path: &Path) -> bool {
     functions().next().is_none() || own.any(has_barrier)
 }
 
-/// Where machine code has a locked instruction, a fence or a system call.
+/// The offsets of the locked instructions, fences and system calls in machine code.
 pub fn offsets(code: &[u8]) -> impl Iterator<Item = usize> {
     let instructions = Decoder::new(64, code, DecoderOptions::NONE).into_iter();
     instructions.filter(is_barrier).map(|barrier| barrier.ip() as usize)

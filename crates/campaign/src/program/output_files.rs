@@ -1,4 +1,4 @@
-//! Which of the files that a program's arguments name are only written. Their contents are not part of its input.
+//! Finds the files in a program's arguments that it only writes. Their contents are not part of its input.
 //!
 //! One native run decides. Its setup command reports its process id and waits, so that the files can be watched with
 //! inotify inside the run's private file system before the program starts. The run is stopped once every file has been
@@ -19,10 +19,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const READS: WatchFlags = WatchFlags::ACCESS.union(WatchFlags::CLOSE_NOWRITE);
-/// Deleting or replacing a file changes its link count, which is an attribute.
+/// The inotify events that count as writes. Deleting or replacing a file changes its link count, which is an attribute.
 const WRITES: WatchFlags = WatchFlags::MODIFY.union(WatchFlags::ATTRIB);
 
-/// The results of earlier runs in this process.
+/// The output files that were already determined in this process, cached to avoid further runs.
 struct Known {
     /// The output files by program, working directory and input.
     outputs: BTreeMap<(PathBuf, PathBuf, u64), Vec<PathBuf>>,
@@ -35,7 +35,7 @@ static KNOWN: Mutex<Known> = Mutex::new(Known {
     without_outputs: BTreeSet::new(),
 });
 
-/// Those of `files` that the program writes and never reads. `input` names the input apart from the files' contents.
+/// Returns the `files` that the program writes and never reads. `input` identifies the input apart from the files' contents.
 pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOptions) -> Vec<PathBuf> {
     let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let exact = (program.file.clone(), program.directory.clone(), input);
@@ -64,7 +64,7 @@ pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOpt
 struct Watched {
     watch: i32,
     handle: OwnedFd,
-    /// Reading through a memory mapping raises no event, but it changes this.
+    /// The file's access time before the run. Reading through a memory mapping raises no inotify event, but changes that time.
     accessed: (i64, u64),
     events: ReadFlags,
 }
@@ -146,7 +146,7 @@ fn observe(files: &[PathBuf], program: &Program, options: StageOptions) -> io::R
     })
 }
 
-/// Waits up to a few milliseconds.
+/// Whether `source` is readable, after waiting for that for up to 2 ms.
 fn is_readable(source: &impl AsFd) -> bool {
     let timeout = Timespec {
         tv_sec: 0,

@@ -1,4 +1,4 @@
-//! The statements of a program, each with the sites that are its copies.
+//! The source statements of a program, each with the instrumentation sites that are its compiled copies.
 //!
 //! Reading and demangling the names of all sites takes many seconds for a large program. So sites are grouped by line and
 //! column, and a group's names are read when it is first needed.
@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 /// A line and a column; both 0 if the line is unknown.
 pub(super) type Position = (u32, u32);
 
-/// A statement with all its copies, ascending.
+/// A source statement with the ids of all its compiled copies (sites), in ascending order.
 pub(super) type Copies = (Statement, Vec<SiteId>);
 
 #[derive(Clone, Debug)]
@@ -34,12 +34,12 @@ impl Group {
     }
 }
 
-/// See the module.
+/// An index of a program's statements and their instrumentation sites by line and column, which reads names on first use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementTable(Vec<Group>);
 
 impl StatementTable {
-    /// The table of these accesses.
+    /// Builds the table from the source position and site id of each memory access.
     pub fn of(accesses: impl Iterator<Item = (Position, SiteId)>) -> StatementTable {
         let mut all: Vec<(Position, SiteId)> = accesses.collect();
         all.sort_unstable();

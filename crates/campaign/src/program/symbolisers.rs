@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex};
 /// Symbolisers by the paths and load addresses of their files.
 pub type Symbolisers = HashMap<Vec<(String, u64)>, Symboliser>;
 
-/// The symbolisers that nobody is using. Clones share them.
+/// A pool of the symbolisers that are not in use. Clones share the pool.
 #[derive(Clone, Default)]
 pub struct SymboliserPool(Arc<Mutex<Symbolisers>>);
 
 impl SymboliserPool {
-    /// Takes them all; another user meanwhile makes its own.
+    /// Takes all symbolisers out of the pool. Until they are put back, another user has to create its own.
     pub fn take(&self) -> Symbolisers {
         self.0
             .lock()

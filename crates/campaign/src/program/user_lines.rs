@@ -1,4 +1,4 @@
-//! The lines of the user's code that have sites.
+//! The lines of the user's code that have instrumentation sites.
 
 use deadheat_report::call::is_statement;
 use deadheat_report::concurrency::{Files, Line};
@@ -6,7 +6,7 @@ use deadheat_report::finding::Frame;
 use deadheat_wire::sites::Site;
 use std::path::{Component, PathBuf};
 
-/// The user's innermost statement that a site belongs to.
+/// The innermost frame of the user's code among the inlined locations of an instrumentation site.
 fn statement(site: &Site) -> Option<Frame> {
     let locations = std::iter::successors(site.location.as_ref(), |location| location.inlined_at.as_deref());
     let mut frames = locations.map(|location| Frame {
@@ -30,12 +30,13 @@ pub fn path(frame: &Frame) -> String {
     path.to_string_lossy().into_owned()
 }
 
-/// The entry of a frame's line.
+/// The coverage entry for a frame's source line, which is created if it is missing.
 pub fn entry<'a>(files: &'a mut Files, frame: &Frame) -> &'a mut Line {
     files.entry(path(frame)).or_default().entry(frame.line).or_default()
 }
 
-/// The lines of these sites, with no runs counted. Only one that makes an atomic operation itself is known to synchronise.
+/// The coverage table for the lines of these sites, with all counts zero. A line counts as synchronising only if it makes an atomic
+/// operation directly.
 pub fn all(sites: impl Iterator<Item = Site>) -> Files {
     let mut files = Files::new();
     for site in sites {

@@ -1,6 +1,7 @@
-//! Folds the steps inside one call of a library or a lock into one event, and drops the steps that no user code takes part in.
+//! Shortens a trace: folds the steps inside one library or lock call into one event, and drops the steps without any user code.
 //!
-//! A call stays in several pieces where other threads matter in between: at a preemption, a wait or a decisive step.
+//! A call stays split into several pieces where other threads matter in between: at a preemption, a wait or a step that is decisive for the
+//! bug.
 
 use super::{Part, Plot, Told};
 use crate::findings::describe::Described;
@@ -10,11 +11,11 @@ use deadheat_wire::record::{Step, StepKind};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
-/// Where an event is in the user's code.
+/// The call in the user's code that a trace event belongs to, and the part of that call which the event covers.
 #[derive(Clone, Debug)]
 pub(super) struct Piece {
     pub call: Rc<Call>,
-    /// Whether the event is described by the function that is called, and not by its step.
+    /// Whether the event is described by the name of the called function instead of by its low-level step.
     pub is_inside: bool,
     /// Index of the call's first step that names its object, if there is one so far.
     pub first: Option<usize>,
@@ -22,11 +23,11 @@ pub(super) struct Piece {
     pub signal: Option<usize>,
     /// Whether the call begins in this piece.
     pub begins: bool,
-    /// Whether it returns in this piece.
+    /// Whether the call returns in this piece.
     pub returns: bool,
 }
 
-/// Folds the events of a plot. The steps with the indices in `decisive` keep an event. With `wrappers`, the user's own lock
+/// Folds the events of a trace. The steps with the indices in `decisive` always keep an event. With `wrappers`, the user's own lock
 /// functions are folded too, unless a thread is preempted inside one, which may then be at fault.
 pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers: bool, described: &mut Described<'_>) {
     let decisive: HashSet<usize> = decisive.iter().filter_map(|step| plot.number(*step)).collect();
@@ -76,7 +77,7 @@ fn continues(before: &Told, told: &Told) -> bool {
     is_open && before.piece.is_some() && told.piece.as_ref().is_some_and(|piece| !piece.begins)
 }
 
-/// With `leads`, the later step stands for the event.
+/// Merges the event `told` into the preceding event. With `leads`, the merged event is described by the later step.
 fn merge(before: &mut Told, told: Told, leads: bool) {
     if let (Some(before), Some(piece)) = (&mut before.piece, &told.piece) {
         (before.first, before.returns) = (piece.first, piece.returns);
@@ -87,7 +88,7 @@ fn merge(before: &mut Told, told: Told, leads: bool) {
     }
 }
 
-/// The piece of each event, before any are merged. `None` for an event outside the user's code.
+/// Finds the call in the user's code that each event belongs to, before any are merged. `None` for an event outside the user's code.
 fn pieces(
     events: &[Told],
     steps: &[Step],

@@ -1,4 +1,4 @@
-//! What a thread does in an event of a trace, in words.
+//! Describes in words what a thread does in an event of a trace.
 
 use super::folding::Piece;
 use super::{Part, Told};
@@ -8,14 +8,14 @@ use deadheat_report::call::Effect;
 use deadheat_report::object_name::Name;
 use deadheat_wire::record::{Step, StepKind};
 
-/// An event in words, with its effect and the name of its object.
+/// The description of a trace event in words, with its effect and the name of the object that it uses.
 pub(super) struct Sentence {
     pub does: String,
     pub effect: Option<Effect>,
     pub object: Option<Name>,
 }
 
-/// With `torn`, a statement that reads and writes comes apart where it is preempted.
+/// Describes one trace event. With `torn`, a preempted read-modify-write statement is described as a separate read and write.
 pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Described<'_>) -> Sentence {
     let step = &steps[told.step];
     let is_torn = torn && step.access.is_some_and(|access| access.kind == SiteKind::ReadWrite);
@@ -49,7 +49,7 @@ fn name(step: &Step, described: &mut Described<'_>) -> Option<Name> {
     }
 }
 
-/// A name that can follow a verb.
+/// Formats an object's name so that it can follow a verb in a sentence.
 fn noun(name: Option<&Name>) -> String {
     match name {
         Some(name @ Name::Variable(_)) => name.to_string(),

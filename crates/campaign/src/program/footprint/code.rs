@@ -1,4 +1,4 @@
-//! The code of all files that a test loads, by the names of its functions.
+//! Hashes the code of all files that a test loads, keyed by function name.
 //!
 //! A footprint names a function by a *bucket*, a short hash of its name. The hash of a bucket covers every definition in
 //! it, in all files. So a new definition that overrides an old one changes it, and a collision only costs precision.
@@ -10,7 +10,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// With this many bits, a changed function falls into a bucket of a test that entered 2,000 others once in 8,000 times.
+/// The width of a function name's hash (its bucket). A changed function then collides with a test that entered 2,000 other functions once
+/// in 8,000 times.
 const BUCKET_BITS: u32 = 24;
 
 type Bucket = u32;
@@ -19,7 +20,7 @@ fn bucket(key: Key) -> Bucket {
     (key >> (Key::BITS - BUCKET_BITS)) as Bucket
 }
 
-/// A set of buckets, as the gaps between them in ascending order. Small numbers are short in every format.
+/// A set of functions, stored as the gaps between their sorted name hashes (buckets). Small numbers are short in every format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Functions(Vec<u32>);
 
@@ -44,7 +45,7 @@ impl Functions {
         })
     }
 
-    /// Keeps the symbols of these functions.
+    /// Keeps only the `symbols` whose functions are in this set.
     pub(super) fn retain_among(&self, symbols: &mut Vec<String>) {
         let buckets: FxHashSet<Bucket> = self.buckets().collect();
         symbols.retain(|symbol| buckets.contains(&bucket(linked_file::key(symbol.as_bytes()))));
@@ -55,15 +56,15 @@ impl Functions {
     }
 }
 
-/// The hashes of a set of linked files.
+/// The code hashes of a set of linked files: one for each bucket of function names, and one for what they all depend on.
 #[derive(Debug)]
 pub(super) struct Code {
-    /// What every run depends on.
+    /// The hash of the code and data that every run depends on, and what that code may use without the runtime recording it.
     common: (u128, Reach),
     buckets: FxHashMap<Bucket, (u128, Reach)>,
 }
 
-/// Where the symbols that descriptions refer to are defined.
+/// The definitions in all loaded files, used to resolve the symbols that a function or compilation unit refers to.
 struct Definitions {
     functions: FxHashSet<Key>,
     reaches: FxHashMap<Key, Reach>,
@@ -73,14 +74,14 @@ struct Definitions {
 }
 
 impl Definitions {
-    /// The exports, if this code looks symbols up by name.
+    /// The hashes of all files' exports, if this code looks symbols up by name with `dlsym` or `dlvsym`.
     fn looked_up(&self, description: &Description) -> Option<&[u128]> {
         let looks_up = description.symbols.iter().any(|key| self.look_ups.contains(key));
         looks_up.then_some(&self.exports)
     }
 
-    /// Which of the symbols are described functions. That changes when a program starts to define what it took from a
-    /// library, or a weak symbol that was missing.
+    /// The symbols of `description` that are functions for which the compiler pass recorded a hash. This set changes when a program starts
+    /// to define what it took from a library, or a weak symbol that was missing.
     fn defined(&self, description: &Description) -> impl Iterator<Item = Key> {
         let symbols = description.symbols.iter().copied();
         symbols.filter(|key| self.functions.contains(key))
@@ -109,7 +110,7 @@ impl Code {
         }
     }
 
-    /// Hashes all code that a run of these functions depends on, and returns its reach.
+    /// Hashes all code that a run of these functions depends on. Returns what that code may use without the runtime recording it.
     pub(super) fn add_to(&self, digest: &mut Digest, functions: &Functions) -> Reach {
         let (hash, mut reach) = self.common;
         digest.add(hash);

@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-/// A BLAKE3 hash in the making. Values go in through [`Hash`], which keeps their boundaries apart.
+/// A builder of a BLAKE3 hash. Values are added through [`Hash`], which keeps their boundaries distinct.
 ///
 /// That encoding may change with the Rust compiler. So may everything else that a footprint depends on in deadheat itself.
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! The state of the file system, as far as runs could observe it. Times and owners are left out.
+//! Hashes the state of the file system, as far as runs could observe it. Timestamps and owners are left out.
 
 use super::digest::{self, Digest};
 use deadheat_confirm::PerFile;
@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A footprint that covers more files than this costs too much to check.
 const MAX_FILES: usize = 20_000;
-/// The file type, and the owner's permissions. The others depend on the umask of the checkout.
+/// The mode bits that are hashed: the file type and the owner's permissions. The others depend on the umask of the checkout.
 const MODE: u32 = 0o170_700;
 
 /// Hashes the files of one footprint.
@@ -24,7 +24,7 @@ pub(super) struct Files<'a> {
 }
 
 impl<'a> Files<'a> {
-    /// `contents` caches the hashes of regular files.
+    /// Creates the hasher for one footprint. `contents` caches the hashes of regular files.
     pub(super) fn new(contents: &'a PerFile<Option<u128>>) -> Files<'a> {
         Files {
             contents,
@@ -34,7 +34,7 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// The runs have loaded this file, and it has a hash of its own.
+    /// Registers an executable or library that the runs loaded, whose code is hashed separately.
     pub(super) fn add_loaded(&mut self, path: &Path) -> Option<()> {
         self.note_change(&path.metadata().ok()?);
         self.loaded.push(path.canonicalize().ok()?);
@@ -46,7 +46,7 @@ impl<'a> Files<'a> {
         self.last_change = self.last_change.max(changed);
     }
 
-    /// Hashes what this use of a path shows; none if that can be anything, as with a pipe.
+    /// Hashes what a program can observe by using `path` as `how` says. Returns `None` if that can be anything, as with a pipe.
     pub(super) fn add_to(&mut self, digest: &mut Digest, path: &Path, how: FileUse) -> Option<()> {
         self.visited += 1;
         if self.visited > MAX_FILES {

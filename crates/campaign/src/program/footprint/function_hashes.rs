@@ -6,10 +6,10 @@ use object::{Object, ObjectSymbol, SymbolKind};
 use rustc_hash::FxHashMap;
 use std::path::Path;
 
-/// The end of the symbol of a function's detecting body.
+/// The suffix of the symbol of a function's detecting body, the copy that is instrumented for race detection.
 const DETECTING_SUFFIX: &[u8] = b".dh";
 
-/// The start, the end and the hash of each body, ascending.
+/// The start address, end address and hash of each function body in a linked file, sorted by address.
 #[derive(Debug, Default)]
 pub struct FunctionHashes(Vec<(u64, u64, u64)>);
 

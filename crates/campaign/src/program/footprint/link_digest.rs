@@ -1,18 +1,18 @@
-//! What the compiler driver records about the parts of a linked file that the pass has not described.
+//! The hash that the compiler driver records for the parts of a linked file that deadheat's compiler pass has not hashed.
 //!
 //! The driver links a block of zeros into each file (section [`SECTION`], not loaded) and fills it after the link.
 
 pub use deadheat_wire::usage::GLOBALS;
 
-/// Name of the section.
+/// The name of the ELF section that holds the link digest.
 pub const SECTION: &str = ".dh.inputs";
-/// Bytes of a block: the reach, then the hash.
+/// The size in bytes of an encoded link digest: one byte for its `Reach`, then the hash.
 pub const SIZE: usize = 33;
 
 /// The variables through which code can read the whole environment.
 const ENVIRONMENT: [&str; 3] = ["environ", "__environ", "_environ"];
-/// Functions of the C library that use paths which the runtime does not record. It cannot intercept the first of them,
-/// because programs have variables and functions of their own with such names.
+/// Functions of the C library that use paths which the runtime does not record. The runtime cannot intercept those at the start of the
+/// list, because programs have variables and functions of their own with such names.
 const UNRECORDED: [&str; 29] = [
     "glob",
     "glob64",
@@ -45,43 +45,43 @@ const UNRECORDED: [&str; 29] = [
     "__fxstatat64",
 ];
 
-/// What some code may use without the runtime recording it.
+/// The inputs that some code may read without the runtime recording the use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reach {
-    /// Nothing.
+    /// The runtime records everything that the code uses.
     #[default]
     Recorded = 1,
-    /// Any environment variable.
+    /// The code may read any environment variable without a record.
     Environment,
-    /// Any file.
+    /// The code may use any file without a record.
     Unknown,
 }
 
 impl Reach {
-    /// The symbols that extend the reach of code that refers to them.
+    /// The symbols through which code can use variables or files without a record, each with the kind of use that it allows.
     pub(super) fn imports() -> impl Iterator<Item = (&'static str, Reach)> {
         let environment = ENVIRONMENT.into_iter().map(|name| (name, Reach::Environment));
         environment.chain(UNRECORDED.into_iter().map(|name| (name, Reach::Unknown)))
     }
 
-    /// The reach of code that refers to this symbol.
+    /// The unrecorded use of variables or files that code can make by referring to this symbol.
     pub fn of_import(symbol: &[u8]) -> Reach {
         let found = Reach::imports().find(|(name, _)| name.as_bytes() == symbol);
         found.map_or(Reach::Recorded, |(_, reach)| reach)
     }
 }
 
-/// The options of a link, and its inputs that the pass has not described.
+/// A summary of a link's options and of those of its inputs that deadheat's compiler pass has not hashed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkDigest {
-    /// Their hash.
+    /// The hash of the link options and of the inputs that the compiler pass has not hashed.
     pub hash: [u8; 32],
-    /// The reach of their code.
+    /// The variables or files that the code in those link inputs may use without the runtime recording it.
     pub reach: Reach,
 }
 
 impl LinkDigest {
-    /// A filled block.
+    /// Encodes the digest as one block of the link digest section.
     pub fn encode(&self) -> Vec<u8> {
         [&[self.reach as u8][..], &self.hash].concat()
     }

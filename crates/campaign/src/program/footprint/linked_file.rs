@@ -1,4 +1,4 @@
-//! What an executable or a shared library says about its code: the tables of `deadheat_wire::usage`, and its dynamic symbols.
+//! Reads the description of the code in an executable or shared library: the tables of `deadheat_wire::usage`, and dynamic symbols.
 
 use super::digest::{self, Digest};
 use super::link_digest::{self, LinkDigest, Reach};
@@ -16,7 +16,7 @@ const DT_RUNPATH: u64 = 29;
 /// Sections whose size shows that the link took in a further archive member with a constructor or destructor.
 const CONSTRUCTORS: [&str; 3] = [".preinit_array", ".init_array", ".fini_array"];
 
-/// Code that calls these depends on which symbols all files export.
+/// The functions that look up symbols by name. Code that calls them depends on the exports of all loaded files.
 pub(super) const LOOK_UPS: [&[u8]; 2] = [b"dlsym", b"dlvsym"];
 
 /// The hash of a symbol's name.
@@ -26,17 +26,17 @@ pub(super) fn key(name: &[u8]) -> Key {
     digest::of_bytes(name) as Key
 }
 
-/// Code or data with a hash of its own.
+/// The hash, flags and referenced symbols that the compiler pass recorded for one function or compilation unit.
 #[derive(Debug, Hash)]
 pub(super) struct Description {
     pub hash: u128,
     flags: u32,
-    /// The symbols that it refers to, and that any file may define.
+    /// The symbols that this code or data refers to, and that any loaded file may define.
     pub symbols: Vec<Key>,
 }
 
 impl Description {
-    /// Its reach, apart from that of its symbols.
+    /// The variables or files that this code itself may use without a record, not counting the symbols that it refers to.
     pub(super) fn reach(&self) -> Reach {
         match self.flags {
             flags if flags & FLAG_SYSTEM_CALLS != 0 => Reach::Unknown,
@@ -45,7 +45,7 @@ impl Description {
         }
     }
 
-    /// Whether other definitions of its name are compiled from the same source.
+    /// Whether other definitions with the same name are compiled from the same source.
     pub(super) fn is_copy(&self) -> bool {
         self.flags & FLAG_COPY != 0
     }
@@ -54,38 +54,38 @@ impl Description {
 #[derive(Debug)]
 pub(super) struct Function {
     pub key: Key,
-    /// The index of its mark.
+    /// The index of the function's mark, the byte that is set when the function is entered.
     pub mark: usize,
     pub description: Description,
 }
 
-/// One version of a linked file.
+/// The hashes and symbols of one version of an executable or shared library.
 #[derive(Debug, Default)]
 pub(super) struct LinkedFile {
-    /// Differs between any two versions that differ in what follows.
+    /// A hash of the file's code and symbols that distinguishes it from other versions of the file.
     pub identity: u128,
-    /// Whether the pass and the driver have described it. If not, `common` is the hash of the whole file.
+    /// Whether the compiler pass and driver have recorded hashes in the file. If not, `common` is the hash of the whole file.
     pub is_described: bool,
-    /// The hash of what every run depends on.
+    /// The hash of the parts of the file that every run depends on, whichever functions it enters.
     pub common: u128,
-    /// The reach of the code that has no marks.
+    /// The variables or files that may be used without a record by the file's code whose function entries are not tracked.
     pub reach: Reach,
-    /// In link order.
+    /// The functions for which the compiler pass recorded a hash, in link order.
     pub functions: Vec<Function>,
-    /// What its units have beside their functions.
+    /// For each compilation unit, the description of its contents other than functions.
     pub units: Vec<Description>,
-    /// Described: the functions that it exports. Otherwise: all its dynamic symbols.
+    /// The exported functions if `is_described` is set, and otherwise all dynamic symbols of the file.
     pub dynamic_symbols: FxHashSet<Key>,
-    /// The hash of the names of all that it exports, if it is described.
+    /// The hash of the names of all symbols that the file exports, if `is_described` is set.
     pub exports: u128,
-    /// Whether it is not described, and looks symbols up by name.
+    /// Whether the file imports `dlsym` or `dlvsym`. Only set if `is_described` is not.
     pub looks_up: bool,
-    /// Its `DT_RPATH` and `DT_RUNPATH`.
+    /// The file's `DT_RPATH` and `DT_RUNPATH` entries.
     pub search_paths: Vec<OsString>,
 }
 
 impl LinkedFile {
-    /// None if the file cannot be read or is not ELF.
+    /// Reads a linked file. Returns `None` if it cannot be read or is not ELF.
     pub(super) fn read(path: &Path) -> Option<LinkedFile> {
         let data = mapped::map(path).ok()?;
         let elf = object::File::parse(&*data).ok()?;
@@ -118,7 +118,7 @@ impl LinkedFile {
         Some(file)
     }
 
-    /// The keys of the functions with these marks; none if a mark is not a function's.
+    /// The name hashes of the functions that the bit set `marks` records as entered; `None` if a set bit belongs to no function.
     pub(super) fn entered(&self, marks: &[u8]) -> Option<Vec<Key>> {
         let mut unexplained = marks.to_vec();
         let mut keys = Vec::new();
