@@ -1,4 +1,4 @@
-//! The finding to verify, and what the store knows of the build that had it.
+//! Loads the finding whose fix is to be verified, and what the store knows about the build that showed it.
 
 use crate::options::{Options, Remembered, RememberedTest};
 use crate::program::input::{Input, hash_file};
@@ -10,31 +10,32 @@ use deadheat_report::{Finding, Remaining, cause};
 use std::collections::HashSet;
 use std::path::Path;
 
-/// A stored finding to verify.
+/// A stored finding whose fix is to be verified, with what is known about the old build that showed it.
 #[derive(Debug)]
 pub struct Target {
-    /// The entries of the bug, with the one that the user named first.
+    /// The findings that share the bug's cause. The one that the user named comes first.
     pub(super) entries: Vec<Finding>,
     pub(super) unfixed: Unfixed,
     /// The program and its input.
     pub input: Input,
-    /// The options of its hunt, if they are stored.
+    /// The options of the hunt that made the finding, if they are stored.
     pub remembered: Option<Remembered>,
-    /// Its test, if a suite has shown it.
+    /// The test that showed the finding, if it was found in a test suite.
     pub test: Option<RememberedTest>,
     pub(super) execution: Option<Execution>,
-    /// The runs that hunts made in that build.
+    /// The number of runs that hunts made of the old build with this input.
     pub(super) runs: u64,
 
-    /// Whether one of its runs is known to have passed.
+    /// Whether a run of the old build is known to have passed.
     pub(super) had_passing_run: bool,
-    /// Whether the new build must end by itself. Only a program that is no test, and is known to have run forever, need not.
+    /// Whether the new build must terminate by itself. This is false only for a program that is not a test and is known to have run
+    /// forever.
     pub(super) must_end: bool,
 }
 
 impl Target {
-    /// The real finding with this id, in the latest build that showed it. A wrong fix can leave a plain crash under the same id.
-    /// That says less about the bug, so with the same input, the build that was verified before takes its place.
+    /// Loads the proven finding with this id from the latest build that showed it. A wrong fix can leave a plain crash under the same id.
+    /// Such a crash says less about the bug, so if the input is the same, the old build of the previous verification is used instead.
     pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
         let mut verified = store.verified().into_iter();
         let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
@@ -107,14 +108,14 @@ impl Target {
         }))
     }
 
-    /// The executable that showed it.
+    /// The path of the executable that showed the finding.
     pub fn file(&self) -> &Path {
         Path::new(<std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(
             &self.input.file,
         ))
     }
 
-    /// The number of threads that the old build has started, at least. Its recorded run may have ended early.
+    /// A lower bound on the number of threads that the old build started. Its recorded run may have ended before it started them all.
     pub(super) fn started_threads(&self) -> usize {
         if let Some(how) = self.remembered.as_ref().filter(|how| how.threads > 0) {
             return how.threads;
@@ -124,7 +125,7 @@ impl Target {
         HashSet::<_>::from_iter(started.map(|switch| (switch.process, switch.to))).len()
     }
 
-    /// Whether the recorded run still shows the finding. With an unchanged executable, the fix may be in a library.
+    /// Whether replaying the recorded run still shows the finding. Only an unchanged executable is replayed: the fix may be in a library.
     pub(super) fn still_repeats(&self, program: &Program, options: &Options) -> bool {
         let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
         let Some(execution) = self.execution.as_ref().filter(|_| is_same_file) else {
@@ -156,7 +157,7 @@ impl Target {
     }
 }
 
-/// The proven findings of a build with an input, with their causes.
+/// The proven findings of one build with one input, each with its cause assigned.
 fn proven(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
     let mut findings = store.findings(program, input)?;
     findings.retain(|finding| finding.verdict > Verdict::Suspected);
@@ -164,7 +165,7 @@ fn proven(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, Store
     Ok(findings)
 }
 
-/// The test with this input, for a finding whose options are not stored.
+/// Looks up the stored test that has this input. Used for a finding whose hunt options are not stored.
 fn stored_test(store: &Store, input: &Input) -> Result<Option<RememberedTest>, StoreError> {
     let (mut tests, file) = (store.tests()?.into_iter(), input.program().file);
     let test = tests.find(|test| test.input == Some(input.hash()) && test.file() == file);

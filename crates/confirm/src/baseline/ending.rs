@@ -1,7 +1,7 @@
-//! The first runs of a program, and what they show about its end.
+//! Makes the first runs of a program, and determines from them whether it terminates.
 //!
-//! The first run assumes that the program ends, so that a stuck one is not left to the time limit. If it is stuck, the
-//! assumption is checked: by a longer run without it, then by the native run.
+//! The first run assumes that the program terminates, so that a stuck program is detected before the time limit. If the run gets stuck, the
+//! assumption is checked: first by a longer run without it, then by the native run.
 
 use super::{fifo, fifo_while, ready};
 use crate::outcome::Outcome;
@@ -14,23 +14,23 @@ use std::mem::replace;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The run that checks a stuck one may have this many times its scheduling points.
+/// The run that checks whether a program is really stuck may have this many times the scheduling points of the stuck run.
 const LONGER: u64 = 16;
-/// The scheduling points of a run of a program that does not end, at most and at least.
+/// The maximum bound on the scheduling points of a run of a program that does not terminate. `LEAST_STEPS` is the minimum.
 const MOST_STEPS: u64 = 1 << 16;
 const LEAST_STEPS: u64 = 1 << 10;
-/// The bound grows by this factor while a run has fewer loop iterations than [`LONG_RUN`].
+/// The bound on scheduling points grows by this factor while a run has fewer loop iterations than [`LONG_RUN`].
 const BOUND_FACTOR: u64 = 8;
 const LONG_RUN: u64 = 10_000_000;
-/// The native run of a stuck program gets this part of the time limit, and [`LEAST_NATIVE`] at least.
+/// The native run of a stuck program gets 1/N of the time limit, but at least [`LEAST_NATIVE`].
 const NATIVE_DIVISOR: u32 = 4;
 const LEAST_NATIVE: Duration = Duration::from_secs(2);
-/// The time slice of baseline runs that fail with the usual one, because a thread polls for all of it.
+/// A shorter time slice for baseline runs that fail with the usual one, because a thread spends the whole slice polling.
 const SHORT_SLICE: u32 = 1_000;
-/// Further native runs for each run under `fifo`, while an oracle rejects them.
+/// While an oracle rejects the native run, it is retried up to this many times for each run under the default schedule (`fifo`).
 const NATIVE_RETRIES_PER_RUN: usize = 3;
 
-/// The baseline runs and their plan.
+/// The baseline runs of a program: those under the default schedule, their plan, and the native run.
 pub(super) struct FirstRuns {
     pub plan: Plan,
     pub fifo: Vec<Run>,
@@ -103,8 +103,8 @@ impl FirstRuns {
     }
 }
 
-/// An oracle that rejects the native run is ignored, since it may mind what varies by itself, such as a printed time. But the
-/// run may also have met the bug. So this returns a further native run that the oracle accepts, if there is one.
+/// Retries a native run that an oracle has rejected, and returns the first accepted retry, or else `first`. An oracle that rejects the
+/// native run is ignored, since it may object to output that always varies, such as a printed time. But the run may also have hit the bug.
 fn accepted_native_run(executor: Executor<'_>, first: Run, fifo: &[Run]) -> Result<Run, RunError> {
     let is_rejected = |run: &Run| matches!(Outcome::of(run), Outcome::Check(_) | Outcome::Client(_));
     if !is_rejected(&first) || first.judgement.is_some() || fifo.iter().any(is_rejected) {
@@ -119,7 +119,7 @@ fn accepted_native_run(executor: Executor<'_>, first: Run, fifo: &[Run]) -> Resu
     Ok(first)
 }
 
-/// If the default schedule itself stalls a thread until a check fails: a plan that does not, and passes.
+/// If the default schedule itself stalls a thread until a check fails, returns a plan that limits stalls, provided that it passes.
 fn without_stall(executor: Executor<'_>, plan: &Plan, runs: &[Run]) -> Result<Option<Plan>, RunError> {
     let Some(failed) = runs.first().filter(|run| is_stalled_failure(run)) else {
         return Ok(None);
@@ -134,7 +134,7 @@ fn without_stall(executor: Executor<'_>, plan: &Plan, runs: &[Run]) -> Result<Op
     Ok(Some(limited))
 }
 
-/// The largest bound with which runs are short.
+/// The largest bound on scheduling points with which a run still has fewer than `LONG_RUN` loop iterations, or else the minimum bound.
 fn affordable_steps(executor: Executor<'_>) -> Result<u64, RunError> {
     let is_short = |steps: u64| {
         let run = executor.run(&plans::baseline().with_ending(Ending::Bounded { steps }));

@@ -1,7 +1,8 @@
-//! Tells a test's assumption about time from a bug that needs a long stall.
+//! Distinguishes a test's timing assumption from a bug that needs a long stall of a thread.
 //!
-//! An assumption says that some work is done by some time, so the test fails wherever before that work a thread stalls. A bug has a
-//! gap: the program tolerates the same stall a little earlier. In doubt a failure is an assumption, since a false finding is worse.
+//! A timing assumption says that some work is done by some time, so the test fails if a thread stalls anywhere before that work. A bug has
+//! a vulnerable window (a gap): the program tolerates the same stall a little earlier. In doubt, a failure counts as a timing assumption,
+//! since a false finding is worse.
 
 use super::{Minimiser, Showing};
 use crate::baseline::Baseline;
@@ -16,12 +17,12 @@ use deadheat_model::{SiteKind, ThreadId};
 use deadheat_wire::plan::{Deviation, Plan, Policy, Switch};
 use deadheat_wire::record::{Step, StepKind};
 
-/// A run in which all threads wait this many nanoseconds longer than in the baseline has been stuck until a timeout ended that.
+/// A run whose threads are all idle for this many nanoseconds longer than in the baseline run was stuck until a timeout expired.
 const STUCK_NS: u64 = 2_000_000_000;
-/// The most preemptions of a minimised run that are moved.
+/// The maximum number of preemptions that are moved to test a minimised run. With more, the failure counts as a timing assumption.
 const MAX_PREEMPTIONS: usize = 3;
 
-/// Parts of the names of the exceptions that the C++ standard library throws, and that no check of a test does.
+/// Parts of the names of exceptions that the C++ standard library throws, and that a test's own checks do not throw.
 const LIBRARY_EXCEPTIONS: [&str; 5] = [
     "::bad_",
     "::out_of_range",
@@ -30,14 +31,14 @@ const LIBRARY_EXCEPTIONS: [&str; 5] = [
     "::system_error",
 ];
 
-/// The virtual time in which no thread of a run could do anything.
+/// The virtual time, in nanoseconds, during which no thread of a run was runnable.
 fn idle_ns(run: &Run) -> u64 {
     let ended = run.records.ended.as_ref();
     ended.map_or(0, |ended| ended.virtual_ns.saturating_sub(ended.hurried_ns))
 }
 
-/// Whether the standard library has thrown because it was used wrongly, which is a crash and no check. A thread that has slept or
-/// waited in vain is exempt, since a test may check its results with `at` or `value`.
+/// Whether the run died of an exception that the C++ standard library threw on misuse, which counts as a crash rather than a failed check.
+/// A thread that has slept or timed out is exempt, since a test may check its results with `at` or `value`.
 fn dies_of_library_exception(proof: &Proof, story: &Story) -> bool {
     let thrower = proof.run.records.worst_end().and_then(|ended| ended.at.as_ref());
     let has_slept = |thread: ThreadId| {
@@ -54,7 +55,7 @@ fn dies_of_library_exception(proof: &Proof, story: &Story) -> bool {
 }
 
 impl Minimiser<'_> {
-    /// Whether the failure of a minimised proof is a timing assumption.
+    /// Whether the failure in a minimised proof is caused by a timing assumption of the test, rather than by a bug.
     pub fn is_assumption(&self, proof: &Proof, baseline: &Baseline) -> Result<bool, RunError> {
         if !is_stalled_failure(&proof.run) {
             return Ok(false);
@@ -84,7 +85,7 @@ impl Minimiser<'_> {
         Ok(!has_gap)
     }
 
-    /// Whether signals make calls fail under the default schedule too, so that the program evidently copes with that.
+    /// Whether signals interrupt calls under the default schedule too, which shows that the program copes with interrupted calls.
     fn is_usually_interrupted(&self, baseline: &Baseline) -> Result<bool, RunError> {
         let traced = Plan {
             trace: true,
@@ -94,7 +95,8 @@ impl Minimiser<'_> {
         Ok((processes.iter().flat_map(|process| process.details.steps.values())).any(|facts| facts.is_interrupted))
     }
 
-    /// Whether another thread has run between two uses of one object, and the check follows the work of both threads.
+    /// Whether another thread ran between one thread's two uses of an object, and the failed check came after both threads finished their
+    /// work.
     fn checks_afterwards(&self, proof: &Proof, story: &Story, baseline: &Baseline) -> Result<bool, RunError> {
         let Some(swap) = story.swap.as_ref().filter(|_| story.is_unserialisable()) else {
             return Ok(false);
@@ -147,8 +149,8 @@ impl Minimiser<'_> {
         Ok(failed_checks::announced(&until_ends).len() <= usual)
     }
 
-    /// Moves a preemption back to the first point since its thread last waited at which the stall still happens, and returns whether
-    /// that run passes. None if there is no such point.
+    /// Moves a preemption back to the earliest point since its thread last waited at which the stall still happens, and returns whether
+    /// that run passes. Returns `None` if there is no such point.
     fn tolerates_earlier_stall(
         &self,
         proof: &Proof,

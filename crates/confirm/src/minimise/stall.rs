@@ -1,8 +1,8 @@
-//! The shortest stall with which a check still fails.
+//! Finds the shortest stall of threads with which a check still fails.
 //!
-//! A random schedule lets many sleeps and timeouts expire early, and most of them do not matter to its failure. Minimising its
-//! switches removes those. Another stall may be shorter than the ones that remain, so the plans that showed the failure then run
-//! again under a lower limit, for as long as one of them still fails.
+//! A random schedule lets many sleeps and timeouts expire early, and most of them do not matter to its failure. Minimising its thread
+//! switches removes those. A different stall may be shorter than the ones that remain, so the plans that showed the failure are then run
+//! again with a lower limit on stalls, for as long as one of them still fails.
 
 use super::{Minimiser, Showing};
 use crate::outcome::bad_end::BadEnd;
@@ -16,15 +16,16 @@ use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::Plan;
 use std::sync::Arc;
 
-/// How often the limit is lowered at most, and the part of the shortest stall by which it is.
+/// The maximum number of times that the stall limit is lowered. Each time it is set 1/`STEP_DIVISOR` below the shortest known stall.
 const MAX_ROUNDS: u32 = 4;
 const STEP_DIVISOR: u64 = 8;
-/// The runs that one lowering takes at least. It seldom changes more than the reported stall, so costly runs go without it.
+/// The minimum number of runs that lowering the stall limit once takes. That seldom changes more than the reported stall, so it is skipped
+/// if runs are expensive.
 const RUNS_PER_ROUND: u32 = 4;
 
 impl Minimiser<'_> {
-    /// The proof with the shortest stall that these examples of a failure lead to, unless the `known` one is shorter. That stall may
-    /// turn out to be no long one.
+    /// The proof with the shortest stall that can be derived from these example runs of a failure, or `known` if its stall is shorter. The
+    /// resulting stall may be short enough that programs have to tolerate it.
     pub fn shortest_stall(
         &self,
         judge: Judge<'_>,
@@ -58,7 +59,7 @@ impl Minimiser<'_> {
         Ok(best)
     }
 
-    /// A run of one of these plans that shows the failure with a stall well below `known_ns`.
+    /// Reruns the plans of the examples, and returns the proof of a run that shows the failure with a stall well below `known_ns`.
     fn shorter(
         &self,
         judge: Judge<'_>,
@@ -78,7 +79,7 @@ impl Minimiser<'_> {
         Ok(None)
     }
 
-    /// As [`Self::repeated`]. In a program that works until deadlines, the run is made again without counting work as a stall.
+    /// Like [`Self::repeated`], but if the program works until deadlines, the run is first made again without counting work as a stall.
     fn measured(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Proof>, RunError> {
         let limit = judge.stall_limit(run);
         if limit.fast_steps > 0 {
@@ -92,7 +93,8 @@ impl Minimiser<'_> {
         }
     }
 
-    /// The run if it repeats, minimised unless that makes its stall longer. A timing assumption of very long runs is not minimised.
+    /// Returns a proof if the run can be reproduced, minimised unless that makes its stall longer. If runs are very long, a failure that
+    /// depends on a timing assumption is not minimised.
     fn repeated(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Proof>, RunError> {
         let Some(mut shown) = happened(judge.executor, plan, run)? else {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! Tells the threads that have missed a wake-up from those that wait for a good reason.
+//! Distinguishes the threads of a deadlock that have missed a wake-up from those that wait for a good reason.
 //!
 //! Each waiting thread is woken spuriously once the run is stuck. One that tests its condition and finds it false, as an idle worker does,
 //! waits again at the same place.
@@ -10,11 +10,12 @@ use deadheat_model::{ObjectKind, ThreadId, WaitReason};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::Waiting;
 
-/// The most places of waits that get a run.
+/// The maximum number of distinct waits (by stack and object) that are tested with a spurious wake-up, in one run each.
 const MAX_PLACES: usize = 8;
 
 impl Minimiser<'_> {
-    /// The threads of this run's deadlock that go on if they wake up. None if it has no deadlock, or not all could be tried.
+    /// The threads in this run's deadlock that make progress if woken spuriously. `None` if there is no deadlock, or not all could be
+    /// tried.
     pub(super) fn ready_threads(&self, plan: &Plan, run: &Run) -> Result<Option<Vec<ThreadId>>, RunError> {
         let Some(deadlock) = &run.records.deadlock else {
             return Ok(None);

@@ -1,7 +1,7 @@
 //! Tests the window of an atomicity violation, by moving its preemption.
 //!
-//! A thread that uses an object twice may be preempted in between without those two uses being the fault: the other thread may
-//! get there only because of something that the first did later, to another object.
+//! A thread may be preempted between two uses of an object although those two uses are not the fault: the other thread may reach the object
+//! only because of something that the preempted thread did later, to another object.
 
 use super::attempts::Attempts;
 use super::{DECISIVE, Minimal, Minimiser};
@@ -12,13 +12,13 @@ use deadheat_wire::extension::AtomicRegion;
 use deadheat_wire::plan::{Deviation, Plan, Switch};
 use deadheat_wire::weak::AtomicOperation;
 
-/// The scheduling points by which the preemption is moved at most, with one run each.
+/// The maximum number of scheduling points by which a preemption is moved back. Each point takes one run.
 const MAX_POINTS: u64 = 8;
-/// The points by which it is delayed: enough to pass a short critical section.
+/// The maximum number of scheduling points by which a preemption is delayed: enough to pass a short critical section.
 const LATER_POINTS: u64 = 3;
-/// The most random schedules that look for the failure while the window is closed.
+/// The maximum number of random schedules that look for the failure while preemptions inside the window are forbidden.
 const SEARCH_RUNS: u32 = 24;
-/// The most points by which a preemption is moved out of a test harness.
+/// The maximum number of scheduling points by which a preemption is delayed to move it out of a test harness.
 const HARNESS_POINTS: u32 = 48;
 
 impl Minimiser<'_> {
@@ -39,7 +39,7 @@ impl Minimiser<'_> {
         Ok(false)
     }
 
-    /// Whether the failure may remain although no thread is preempted between the two uses of the story's object.
+    /// Whether the failure may still occur if no thread is preempted between the two uses of the object that the trace `story` blames.
     pub(super) fn fails_if_atomic(&self, attempts: &Attempts<'_>, story: &Story) -> Result<bool, RunError> {
         let mut plan = Plan {
             trace: true,
@@ -55,7 +55,8 @@ impl Minimiser<'_> {
         Ok(self.runs == 0 || (self.stop)())
     }
 
-    /// Delays a preemption that precedes a step of the test harness, for as long as the run still fails. Returns whether it has moved.
+    /// Delays a preemption that precedes a step of the test harness, for as long as the run still fails. Returns whether the preemption
+    /// moved.
     pub(super) fn leave_harness(
         &self,
         attempts: &mut Attempts<'_>,
@@ -93,7 +94,8 @@ impl Minimiser<'_> {
         Ok(kept[at].point > first)
     }
 
-    /// The window of the preemption `kept[needed]`, if it opens at another object than that of the story's swap.
+    /// Finds the window in which the preemption `kept[needed]` causes the failure, if that window opens at an object other than the one
+    /// that the trace's swapped steps use.
     pub(super) fn window(
         &self,
         plan: &Plan,
@@ -122,7 +124,8 @@ impl Minimiser<'_> {
     }
 }
 
-/// The window that the preempted thread opens with its first operation from this step on. Both runs are equal up to there.
+/// The window that the preempted thread opens with its first operation at or after the scheduling point `step`. The passing and the failing
+/// run are identical up to that point.
 fn opened_at(story: &Story, step: u64) -> Option<Window> {
     let (swap, steps) = (story.swap.as_ref()?, &story.steps);
     let pending = &steps[swap.second];
@@ -141,7 +144,8 @@ fn opened_at(story: &Story, step: u64) -> Option<Window> {
     Some(Window { opens, observes })
 }
 
-/// The region from the previous use of the object to the swap's second step, whoever calls the function that has both.
+/// The code region to make atomic: from the thread's previous use of the object to the second swapped step of the trace. The callers of the
+/// function that contains both are ignored.
 fn region(story: &Story) -> Option<AtomicRegion> {
     let (second, steps) = (story.swap.as_ref()?.second, &story.steps);
     let to = &steps[second];

@@ -3,7 +3,7 @@
 use crate::outcome::panic;
 use crate::run::Run;
 
-/// A part of the first line of such a message in GoogleTest, Catch2, doctest, Qt Test, Unity, CMocka and Check.
+/// Text in the first line of a failed check's message, in GoogleTest, Catch2, doctest, Qt Test, Unity, CMocka and Check.
 const MARKS: [&str; 7] = [
     ": Failure",
     ": FAILED:",

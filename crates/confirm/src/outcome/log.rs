@@ -1,4 +1,4 @@
-//! Collects the signs of runs until a hunt takes them into its ledger.
+//! Collects the signs of runs (failures, misuses and other symptoms) until a hunt adds them to its ledger of claims.
 //!
 //! A log keeps each sign once, with the few runs that show it best. Parallel jobs have a log each, and those are joined in the order
 //! of the jobs, so the result does not depend on which run ended first.
@@ -14,34 +14,34 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The most runs that are kept of one sign.
+/// The maximum number of example runs that are kept for one sign (a symptom that runs have shown).
 pub const MAX_EXAMPLES: usize = 4;
 
-/// The most runs of a hunt that are examined for a lost wake-up behind a long timeout.
+/// The maximum number of runs of a hunt that are examined for a lost wake-up that a long timeout hides.
 const MAX_TIMED_OUT: usize = 16;
 
-/// A run that shows a sign.
+/// A run that shows a sign (a symptom such as a failure or a misuse), with its plan.
 #[derive(Clone, Debug)]
 pub struct Example {
-    /// Its plan.
+    /// The plan under which the run was made.
     pub plan: Plan,
-    /// The run.
+    /// The result and the records of the run.
     pub run: Run,
 }
 
-/// The weakest memory that a run needs, in the order of preference for a report.
+/// How weak a memory model a run needs for its stale reads. Reports prefer the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Staleness {
-    /// It has no stale read.
+    /// The run has no stale read.
     None,
-    /// x86-64 can show its stale reads.
+    /// The run's stale reads are possible on x86-64.
     OnX86,
-    /// Only weaker processors can.
+    /// The run's stale reads are only possible on processors with a weaker memory model than x86-64.
     Weaker,
 }
 
 impl Staleness {
-    /// The staleness of a run.
+    /// Classifies a run by the memory model that its stale reads need.
     pub fn of(plan: &Plan, run: &Run) -> Staleness {
         let is_tso = (plan.extension.weak.as_ref()).is_some_and(|weak| weak.model == MemoryModel::Tso);
         match run.records.weak.as_ref().filter(|weak| !weak.choices.is_empty()) {
@@ -53,7 +53,7 @@ impl Staleness {
 }
 
 impl Example {
-    /// Orders the examples of a sign, the best first. Of two with one rank, the earlier is kept.
+    /// The sort key of this run among the examples of a sign; lower is better. Of two examples with the same key, the earlier is kept.
     fn rank(&self, sign: &Sign) -> [u64; 3] {
         let (plan, records) = (&self.plan, &self.run.records);
         let hash = records.schedule_hash().unwrap_or(u64::MAX);
@@ -83,18 +83,18 @@ impl Example {
     }
 }
 
-/// One sign, and the runs that have shown it.
+/// One sign (a symptom such as a failure or a misuse), and the runs that have shown it.
 #[derive(Clone, Debug)]
 pub struct Sighting {
-    /// The sign.
+    /// The symptom that the runs have shown.
     pub sign: Sign,
-    /// Whether a search has shown it. Otherwise only the runs that prove or explain something else have.
+    /// Whether a run of a search has shown the sign. If false, only runs that prove or explain something else have shown it.
     pub is_sought: bool,
-    /// The best runs, in order.
+    /// The runs that show the sign best, with the best first.
     pub examples: Vec<Arc<Example>>,
-    /// The number of the first run that showed it, from 1.
+    /// The number of the first run that showed the sign, counted from 1.
     pub first_run: u64,
-    /// The number of runs under the plan of the baseline that showed it.
+    /// The number of runs under the default schedule's plan that showed the sign.
     pub baseline_runs: u32,
 }
 
@@ -128,41 +128,42 @@ impl Sighting {
     }
 }
 
-/// What a script can see of a run that passed.
+/// The results of a passing run that a test script can observe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visible {
-    /// How it ended.
+    /// How the run ended.
     pub end: End,
-    /// Its standard output and standard error, or nothing if no script reads them.
+    /// The run's standard output and standard error, or empty outputs if no script reads them.
     pub outputs: [Output; 2],
-    /// The hashes of the files that it has written and left behind, if a script may read them.
+    /// The hashes of the files that the run has written and left behind, if a script may read them.
     pub files: BTreeMap<PathBuf, u64>,
 }
 
-/// The runs that have passed.
+/// A summary of the runs that have passed.
 #[derive(Debug, Default)]
 pub struct Passed {
-    /// Whether any has.
+    /// Whether any run has passed.
     pub any: bool,
-    /// Whether a detection run has.
+    /// Whether a run with race detection has passed.
     pub with_detection: bool,
-    /// The first two that a script could tell apart, each with its plan and the hash of its schedule.
+    /// The first two passing runs that a test script could distinguish, each with its plan and the hash of its schedule.
     pub visible: Vec<(Visible, Plan, u64)>,
-    /// The least virtual time of one without a long timeout.
+    /// The shortest virtual time of a passing run without a long timeout, in nanoseconds.
     quickest_ns: Option<u64>,
-    /// The first ones in which a long timeout followed a missed signal. Those that were taken have left an empty place.
+    /// The first passing runs in which a long timeout followed a missed signal. A run that `take_delayed` has removed leaves `None`.
     timed_out: Vec<Option<Arc<Example>>>,
 }
 
 impl Passed {
-    /// Takes a run whose long timeout followed a missed signal, and made it longer than a run without one.
+    /// Removes and returns a run in which a long timeout followed a missed signal, and made it take longer than a run without such a
+    /// timeout.
     pub fn take_delayed(&mut self) -> Option<Arc<Example>> {
         let quickest = self.quickest_ns?;
         let mut places = self.timed_out.iter_mut();
         places.find_map(|place| place.take_if(|example| long_timeout::has_delayed(&example.run, quickest)))
     }
 
-    /// Adds later runs.
+    /// Adds the summary of later passing runs to this one.
     pub fn merge(&mut self, later: Passed) {
         self.any |= later.any;
         self.with_detection |= later.with_detection;
@@ -177,15 +178,15 @@ impl Passed {
     }
 }
 
-/// The contents of a log.
+/// The contents of a log of runs: their number, the signs (symptoms) that they showed, and a summary of those that passed.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Entries {
     /// The number of runs.
     pub runs: u64,
-    /// Their signs, in the order in which they were first shown.
+    /// The signs that the runs have shown, in the order of their first occurrence.
     pub sightings: Vec<Sighting>,
-    /// Those that passed.
+    /// A summary of the runs that passed.
     pub passed: Passed,
 }
 
@@ -228,7 +229,7 @@ impl Entries {
     }
 }
 
-/// See the module.
+/// A thread-safe collection of the signs (symptoms such as failures) that runs have shown, kept until the hunt takes them.
 #[derive(Debug, Default)]
 pub struct Log(Mutex<Entries>);
 
@@ -237,7 +238,7 @@ impl Log {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a run that was just made. `visible` is called only if it has passed.
+    /// Adds a run that was just made. `visible` is called only if the run has passed.
     pub fn add_run(&self, plan: &Plan, run: &Run, visible: impl FnOnce() -> Option<Visible>) {
         let mut entries = self.entries();
         entries.runs += 1;
@@ -270,7 +271,7 @@ impl Log {
         }
     }
 
-    /// Adds the signs of a run as those that a search has shown.
+    /// Adds the signs of a run, and marks them as found by a search rather than by a proof or a minimisation.
     pub fn submit(&self, plan: &Plan, run: &Run) {
         self.entries().add_signs(plan, run, true);
     }
@@ -286,7 +287,7 @@ impl Log {
         entries.passed.merge(later.passed);
     }
 
-    /// Empties the log.
+    /// Returns the entries of the log, and leaves it empty.
     pub fn take(&self) -> Entries {
         std::mem::take(&mut self.entries())
     }

@@ -1,7 +1,7 @@
 //! Decides whether a long timeout has hidden a lost wake-up.
 //!
-//! The runtime reports a timeout that ends a second in which all threads waited. It is a lost wake-up if a signal came just before the wait,
-//! that signal was the last news for the waiting thread, and another run ends sooner without any such timeout.
+//! The runtime reports a timeout that expires after a second in which all threads waited. It is a lost wake-up if a signal came just before
+//! the wait, no later change concerned the waiting thread, and another run ends sooner without any such timeout.
 
 use crate::outcome::story::{Story, at_one_object};
 use crate::run::Run;
@@ -16,32 +16,32 @@ pub(super) fn after_missed_signal(run: &Run) -> Option<(usize, LongTimeout)> {
         .map(|of| (of.process, of.record))
 }
 
-/// The long timeout at which a run was ended as a deadlock.
+/// The long timeout at which the runtime ended a run as a deadlock, if it did.
 pub fn at_end(run: &Run) -> Option<LongTimeout> {
     after_missed_signal(run)
         .map(|(_, timeout)| timeout)
         .filter(|timeout| timeout.ends_run)
 }
 
-/// Whether a run was ended at a long timeout, and its trace does not show a lost wake-up.
+/// Whether a run was ended at a long timeout although its trace shows no lost wake-up, so that the waiting thread may just be polling.
 pub(crate) fn may_be_polling(run: &Run) -> bool {
     at_end(run).is_some() && !missed_last_news(run)
 }
 
-/// The virtual time of a run.
+/// The duration of a run in virtual nanoseconds, if its end was recorded.
 pub(super) fn duration_ns(run: &Run) -> Option<u64> {
     Some(run.records.ended.as_ref()?.virtual_ns)
 }
 
-/// Whether this run has had to wait for its timeout, given the duration of one that had none.
+/// Whether a long timeout after a missed signal has delayed this run, compared with `without_ns`, the duration of a run without one.
 pub fn has_delayed(run: &Run, without_ns: u64) -> bool {
     let delay = duration_ns(run).unwrap_or(0).saturating_sub(without_ns);
     // The two runs also differ by their work.
     after_missed_signal(run).is_some_and(|(_, timeout)| delay >= timeout.idle_ns / 10 * 9)
 }
 
-/// Whether the missed signal of a traced run was the last news for the waiting thread. If another thread has changed something later
-/// without a signal, the waiting thread may just poll for that change.
+/// Whether the missed signal in a traced run was the last change that concerned the waiting thread. If another thread changed something
+/// later without signalling, the waiting thread may just be polling for that change.
 fn missed_last_news(run: &Run) -> bool {
     let Some((process, timeout)) = after_missed_signal(run) else {
         return false;

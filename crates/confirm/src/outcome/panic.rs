@@ -12,7 +12,7 @@ const SECONDARY: [&str; 8] = [
     "value: Disconnected",
 ];
 
-/// The place and message of each panic: `thread 'NAME' (ID) panicked at FILE:LINE:COLUMN:`, and the next line.
+/// The location and message of each Rust panic in `text`, from the line `thread 'NAME' (ID) panicked at FILE:LINE:COLUMN:` and the next.
 pub fn all(text: &str) -> Vec<String> {
     let lines = Vec::from_iter(text.lines().map(str::trim));
     let panic = |at: usize| {
@@ -26,7 +26,7 @@ pub fn all(text: &str) -> Vec<String> {
     (0..lines.len()).filter_map(panic).collect()
 }
 
-/// The panic that has made the program fail: the last one that does not follow from an earlier one. Those before it may have been caught.
+/// The panic that made the program fail: the last one that is not a consequence of an earlier one. Earlier panics may have been caught.
 pub fn cause(text: &str) -> Option<String> {
     let mut all = all(text);
     while all.len() > 1

@@ -1,6 +1,7 @@
-//! Reads what a run has shown. Every controlled run passes through [`signs`], whichever search or proof has made it.
+//! Extracts the signs of a run: symptoms such as failures and misuses. Every controlled run passes through [`signs`], whichever search or
+//! proof has made it.
 //!
-//! Races and lock cycles are not read here. They are predictions of the detector, which need the program's sites for a name.
+//! Races and lock cycles are not extracted here. They are predictions of the detector, and naming them needs the program's site tables.
 
 use crate::outcome::bad_end::BadEnd;
 use crate::outcome::freed_use::{self, Code, FreedUsePlace, code};
@@ -15,7 +16,7 @@ use std::collections::BTreeSet;
 /// The number of stack frames that distinguish two misuses.
 const MISUSE_FRAMES: usize = 4;
 
-/// Something that a run has shown, and that a hunt must prove or excuse.
+/// A symptom that a run has shown, such as a failure or a misuse. A hunt must either prove it or dismiss it for a stated reason.
 #[derive(Clone, Debug)]
 pub enum Sign {
     /// A crash, a failed check, a deadlock, a hang, or a use of a freed block that the baseline runs lack.
@@ -24,9 +25,10 @@ pub enum Sign {
     Stall(BadEnd, Variant),
     /// The run was killed, or was stopped long after other runs had ended.
     Overdue,
-    /// A detection run saw a block freed twice. It has no quarantine, so it cannot be sure.
+    /// A detection run saw a block freed twice. Such a run does not quarantine freed blocks, so this is not certain.
     DoubleFree,
-    /// A detection run saw the code at these addresses access freed blocks. Its checks are merged and hoisted, so it cannot be sure.
+    /// A detection run saw the code at these addresses access freed blocks. Such a run merges and hoists its checks, so this is not
+    /// certain.
     FreedAccesses(BTreeSet<u64>),
     /// A use of a freed block that the default schedule shows too.
     BaselineUse(HarmKind, FreedUsePlace),
@@ -34,8 +36,8 @@ pub enum Sign {
     Misuse(MisuseKind, Vec<u64>),
 }
 
-/// Separates the bugs that end in the same way: deadlocks by where their threads wait, and exit statuses by their failed check.
-/// One bug can have several variants.
+/// Distinguishes bugs that fail in the same way: deadlocks by where their threads wait, and exit statuses by the check that failed. One bug
+/// can have several variants.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Variant {
     waits: BTreeSet<Code>,
@@ -65,7 +67,7 @@ impl Variant {
 }
 
 impl Sign {
-    /// The sign of one misuse. Where no call is to blame, it is named by the call that took the object.
+    /// The sign for one misuse of synchronisation. If no call is at fault, the sign is identified by the call that acquired the object.
     pub fn of_misuse(misuse: &Misuse) -> Sign {
         let stack = match misuse.stack.is_empty() {
             true => &misuse.taken,
@@ -80,7 +82,7 @@ impl Sign {
         BadEnd::of(a).same_cause(&BadEnd::of(b)) && variant(a) == variant(b)
     }
 
-    /// The failure, if the sign is one.
+    /// How the run failed, if this sign is a failure, with or without a stall.
     pub fn end(&self) -> Option<&BadEnd> {
         match self {
             Sign::Failure(end, _) | Sign::Stall(end, _) => Some(end),
@@ -88,12 +90,12 @@ impl Sign {
         }
     }
 
-    /// Whether it is a misuse that POSIX allows, and that only gets a note.
+    /// Whether this sign is a misuse that POSIX allows, which is only reported as a note.
     pub fn is_hazard(&self) -> bool {
         matches!(self, Sign::Misuse(kind, _) if kind.is_hazard())
     }
 
-    /// Whether one proof serves both.
+    /// Whether two signs are the same symptom, so that one proof covers both.
     pub fn is_same(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Failure(a, x), Sign::Failure(b, y)) | (Sign::Stall(a, x), Sign::Stall(b, y)) => a.same(b) && x == y,
@@ -106,7 +108,7 @@ impl Sign {
     }
 }
 
-/// The signs of a run under this plan.
+/// The signs (failures, misuses and other symptoms) that a run under this plan has shown.
 pub fn signs(plan: &Plan, run: &Run) -> Vec<Sign> {
     let records = &run.records;
     let mut signs = Vec::from_iter(records.misuses.iter().map(|misuse| Sign::of_misuse(misuse)));

@@ -11,13 +11,13 @@ pub const TOLERATED_NS: u64 = 10_000_000;
 const SLACK_NS: u64 = 100_000;
 const MILLISECOND: u64 = 1_000_000;
 
-/// Words with which a program's own check macro explains an `abort`, in lower case, and the lines that they are sought in.
+/// Lower-case words that a program's own check macro prints before an `abort`. The last `CHECK_LINES` lines of stderr are searched.
 const CHECK_WORDS: [&str; 6] = ["assert", "check", "expect", "fail", "timeout", "timed out"];
 const CHECK_LINES: usize = 64;
-/// Words of the C library's messages about damaged memory.
+/// Words in the C library's messages about memory corruption.
 const CORRUPTION_WORDS: [&str; 5] = ["malloc", "free()", "corrupt", "glibc", "detected ***"];
 
-/// The nanoseconds for which threads of a run stalled, in the process with the most.
+/// The time for which threads of a run stalled, in nanoseconds: the maximum over its processes.
 pub fn stall_ns(run: &Run) -> u64 {
     let ends = run.records.ended.iter().chain(&run.records.children);
     ends.map(|end| end.hurried_ns).max().unwrap_or(0)
@@ -28,13 +28,14 @@ pub fn has_long_stall(run: &Run) -> bool {
     stall_ns(run) > TOLERATED_NS + SLACK_NS
 }
 
-/// The stall of a run in whole milliseconds. A long one is never rounded down to a tolerated one.
+/// The stall of a run, rounded to whole milliseconds. A stall above the tolerated limit is never rounded down to that limit.
 pub fn stall_ms(run: &Run) -> u64 {
     let least = u64::from(has_long_stall(run)) * (TOLERATED_NS / MILLISECOND + 1);
     (stall_ns(run).saturating_add(MILLISECOND / 2) / MILLISECOND).max(least)
 }
 
-/// The stall of a run in milliseconds, and its preemptions. Of two equal stalls, the one with fewer shows better whether the program has a gap.
+/// The stall of a run in milliseconds, and its number of preemptions. Of two runs with equal stalls, the one with fewer preemptions shows
+/// better whether the program is vulnerable only in a narrow window.
 pub(crate) fn stall_size(run: &Run) -> (u64, usize) {
     let preemptions = run.records.switches.decoded().filter(|switch| switch.preempts);
     (stall_ms(run), preemptions.count())
@@ -45,7 +46,7 @@ pub fn is_stalled_failure(run: &Run) -> bool {
     has_long_stall(run) && fails_check(run)
 }
 
-/// The same, or the check has failed because some threads were in a deadlock.
+/// Whether a run failed a check after a long stall, including a check that failed because some threads were in a deadlock.
 pub fn needs_stall(run: &Run) -> bool {
     let has_failed_check = Outcome::of(run) == Outcome::Deadlock && run.end == End::Signal(libc::SIGABRT);
     is_stalled_failure(run) || has_failed_check && has_long_stall(run)

@@ -8,38 +8,38 @@ use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::plan::Switch;
 use deadheat_wire::record::{Step, StepKind};
 
-/// What happens in a minimised execution, in the process that it is about.
+/// The trace of a minimised execution, for the process that the finding concerns.
 #[derive(Clone, Debug)]
 pub struct Story {
-    /// Index of the process.
+    /// The index of the traced process in the run's records.
     pub process: usize,
-    /// Its events in order.
+    /// The events of the process, in order.
     pub steps: Vec<Step>,
-    /// Their values, locks and tasks.
+    /// The accessed values, held locks and async tasks of the steps.
     pub details: StepDetails,
-    /// The tasks that were suspended when it got stuck.
+    /// The async tasks that were suspended when the process got stuck.
     pub suspended: Vec<SuspendedTask>,
-    /// Whether the run had more events than are kept.
+    /// Whether the trace is truncated, because the run had more events than are kept.
     pub is_cut: bool,
-    /// Its switches.
+    /// The thread switches of the process.
     pub switches: Vec<Switch>,
-    /// The two events whose swap makes the finding go away.
+    /// The two events whose reordering makes the finding go away.
     pub swap: Option<Swap>,
-    /// Where the window of the preemption opens, if that is at another object.
+    /// The window in which the preemption causes the failure, if it opens at an object other than the one that the swapped events use.
     pub window: Option<Window>,
-    /// The run also fails if the preemption comes after the swap's second event, so joining that with its thread's previous use
-    /// of the object is not enough.
+    /// Whether the run also fails if the preemption comes after the second swapped event. If so, it is not enough to make that event atomic
+    /// with its thread's previous use of the object.
     pub fails_later: bool,
-    /// In a run that is stuck, the threads that go on if they wake up spuriously. None if that was not tried.
+    /// In a stuck run, the threads that make progress if they are woken spuriously. `None` if that was not tried.
     pub ready: Option<Vec<ThreadId>>,
-    /// The run in which they are swapped, if it was traced.
+    /// The trace of the run in which the two events of `swap` occur in the opposite order, if that run was traced.
     pub passing: Option<Box<Story>>,
-    /// Runs that the minimisation took.
+    /// The number of runs that the minimisation took.
     pub runs: u32,
 }
 
 impl Story {
-    /// What happens in a process of a run that told its events.
+    /// Builds the trace of one process from a run that recorded its events. `runs` is the number of runs that the minimisation took.
     pub(crate) fn of(run: &Run, process: usize, runs: u32) -> Story {
         let records = &run.records;
         Story {
@@ -75,7 +75,7 @@ impl Story {
         }
     }
 
-    /// Whether a signal has ended the wait that begins with this step, or with its thread's next one at the same object.
+    /// Whether a signal has interrupted the wait that begins with this step, or with its thread's next wait if that is on the same object.
     pub fn is_wait_interrupted(&self, index: usize) -> bool {
         let step = &self.steps[index];
         let mut own = (index..self.steps.len()).filter(|at| self.steps[*at].thread == step.thread);
@@ -95,15 +95,15 @@ impl Story {
         }
     }
 
-    /// Whether both threads of the swap were preempted before its steps, that of the first step earlier.
+    /// Whether both swapped steps were delayed by a preemption of their threads, and the thread of the first step was preempted earlier.
     pub(crate) fn swaps_pending_steps(&self) -> bool {
         let was_pending = |index: usize| self.time(&self.steps[index]) != 2 * self.steps[index].step;
         (self.swap.as_ref())
             .is_some_and(|swap| swap.first < swap.second && was_pending(swap.first) && was_pending(swap.second))
     }
 
-    /// Whether a thread used an object, was interrupted before it used it again, another thread used it in between, and
-    /// without that the run ends well: the two uses were to be one (an atomicity violation, shown as created).
+    /// Whether the trace shows an atomicity violation: a thread was preempted between two uses of an object, another thread used the object
+    /// in between, and the run passes without that interleaving.
     pub fn is_unserialisable(&self) -> bool {
         let Some(swap) = &self.swap else { return false };
         let (between, again) = (&self.steps[swap.first], &self.steps[swap.second]);
@@ -122,29 +122,30 @@ impl Story {
         takes && at_one_object(between, again) && self.switches.iter().any(interrupts)
     }
 
-    /// Switches by which a thread lost the turn that could have gone on.
+    /// The number of switches away from a thread that could have continued.
     pub fn preemptions(&self) -> u32 {
         self.switches.iter().filter(|s| s.preempts).count() as u32
     }
 }
 
-/// Two events in the order of the finding, and what comes of it the other way round.
+/// Two events in the order that leads to the finding, and the outcome of the run with the opposite order.
 #[derive(Clone, Debug)]
 pub struct Swap {
     /// Index of the event that comes first in the finding.
     pub first: usize,
-    /// Index of the one that comes second, or would come.
+    /// Index of the event that comes second in the finding, or would have come second.
     pub second: usize,
-    /// How the run ends if the second comes first.
+    /// How the run ends if the second event happens before the first.
     pub outcome: Outcome,
 }
 
-/// Two steps by their indices: the run passes if a thread is preempted before the first, and fails if it is preempted after it.
+/// A vulnerable window, as two step indices. The run passes if a thread is preempted before the step `opens`, and fails if it is preempted
+/// after that step.
 #[derive(Clone, Copy, Debug)]
 pub struct Window {
-    /// The preempted thread's step.
+    /// The index of the preempted thread's step that opens the window.
     pub opens: usize,
-    /// The other thread's next step at the same object.
+    /// The index of the other thread's next step that uses the same object as the step `opens`.
     pub observes: usize,
 }
 

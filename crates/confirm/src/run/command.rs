@@ -10,14 +10,14 @@ use std::ffi::OsString;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::os::unix::ffi::OsStrExt;
 
-/// The total length is a multiple of this.
+/// The total length of a run's arguments and environment is padded to a multiple of this many bytes.
 const UNIT: usize = 1024;
-/// The dynamic loader has acted on variables with these prefixes before a server stops.
+/// The dynamic loader has already acted on variables with these prefixes when a fork server starts to wait for requests.
 const LOADER_PREFIXES: [&str; 3] = ["LD_", "GLIBC_", "MALLOC_"];
 
 type Environment = Vec<(OsString, OsString)>;
 
-/// What the commands of one server must have in common.
+/// The layout of the arguments and environment, which all commands that one fork server runs must have in common.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Shape {
     arguments: usize,
@@ -46,7 +46,7 @@ impl Shape {
     }
 }
 
-/// The environment with its padding. It is sorted and has each name once, as `std::process::Command` passes it on.
+/// The environment with the padding variable added. It is sorted and has each name once, as `std::process::Command` passes it on.
 pub(crate) fn padded(program: &Program, environment: Environment) -> Environment {
     let padding = (PADDING_VARIABLE.into(), OsString::new());
     let sorted: BTreeMap<OsString, OsString> = environment.into_iter().chain([padding]).collect();
@@ -58,15 +58,16 @@ pub(crate) fn padded(program: &Program, environment: Environment) -> Environment
     environment
 }
 
-/// The strings one after the other, each with its NUL. There are none if one holds a NUL itself, since no process can
-/// be given that.
+/// The arguments and environment variables, concatenated as NUL-terminated strings. Returns `None` if one contains a NUL itself, since such
+/// a string cannot be passed to a process.
 pub(crate) fn strings(program: &Program, environment: &Environment) -> Option<Vec<u8>> {
     let bytes = parts(program, environment).collect::<Vec<_>>().concat();
     let count = 1 + program.shared_args().len() + environment.len();
     (bytes.iter().filter(|byte| **byte == 0).count() == count).then_some(bytes)
 }
 
-/// A digest of all that a program can see of its command before `main`, unless it reads its arguments.
+/// A hash of the program's name, environment and standard input: all that it sees of its command before `main`, unless it reads its
+/// arguments.
 pub(crate) fn digest_without_arguments(program: &Program, environment: &Environment) -> u64 {
     let variables = Vec::from_iter(environment.iter().filter(|(name, _)| name != PADDING_VARIABLE));
     BuildHasherDefault::<DefaultHasher>::new().hash_one((&program.name, variables, &program.stdin))

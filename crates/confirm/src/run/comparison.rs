@@ -8,9 +8,9 @@ use deadheat_wire::record::{Ended, Witness};
 /// The first part in which two runs differ.
 #[derive(Debug)]
 pub struct Difference {
-    /// The name of a field.
+    /// The name of the field that differs.
     pub part: &'static str,
-    /// That name, and both values where they begin to differ.
+    /// The name of the field, and an excerpt of both values from where they begin to differ.
     pub details: String,
 }
 
@@ -33,7 +33,8 @@ macro_rules! fields {
     };
 }
 
-/// Records without the values that their accesses found. Padding and variables that are not yet written hold what the runtime has left on a stack.
+/// Copies records without the memory values that their accesses saw. Padding and uninitialised variables hold whatever the runtime has left
+/// on a stack, so those values may differ between runs.
 fn without_values<T: Clone>(records: &[Of<T>], witnesses: fn(&mut T) -> [&mut Witness; 2]) -> Vec<Of<T>> {
     let mut records = records.to_vec();
     let all = records.iter_mut().flat_map(|own| witnesses(&mut own.record));
@@ -42,8 +43,8 @@ fn without_values<T: Clone>(records: &[Of<T>], witnesses: fn(&mut T) -> [&mut Wi
 }
 
 impl Run {
-    /// What differs between the ends and the records of two runs, apart from times and ids. Unless it `counts_iterations`, loops may
-    /// differ in length: a program that formats an id or reads its own memory usage does that in any two runs.
+    /// The first difference between the outcomes and records of two runs, apart from times and ids. Unless `counts_iterations` is set, loop
+    /// counts may differ: they do so between any two runs of a program that formats an id or reads its own memory usage.
     pub fn difference(&self, other: &Run, counts_iterations: bool) -> Option<Difference> {
         // An object in a dead frame holds what the runtime has left there, so the runs need only agree on where it is first used.
         let [dead, other_dead] = [self, other].map(|run| {

@@ -1,4 +1,4 @@
-//! The overlays of a fork server: whether a run has changed them, and fresh ones for the next run.
+//! Detects whether a run has changed the overlay file systems of a fork server, and mounts fresh ones for the next run.
 //!
 //! A run that creates, changes or removes a file makes an entry in the overlay's upper directory, or changes that directory
 //! itself. A fresh overlay is then mounted on top. The first one stays below it, because the server's executable and libraries
@@ -14,10 +14,10 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// The stack of the process that mounts.
+/// The stack size, in bytes, of the child process that mounts fresh overlays.
 const STACK_SIZE: usize = 64 << 10;
 
-/// The overlays of one server, outermost first.
+/// The overlay file systems of one fork server, outermost first.
 #[derive(Debug, Default)]
 pub(crate) struct Overlays {
     server: u32,
@@ -33,14 +33,15 @@ struct Overlay {
     upper: File,
     /// The state of `upper` before the first run.
     stamp: Stamp,
-    /// It lies on top of the first overlay.
+    /// Whether this is a fresh overlay, mounted on top of the server's first one.
     is_renewed: bool,
 }
 
-/// When and how a directory, and each file below it, was last changed. The files of an input are there before the first run.
+/// The change times and other metadata of a directory and of each file below it. It may list files even before the first run: those of the
+/// input.
 type Stamp = Vec<(PathBuf, [i64; 4], [u64; 3], [u32; 3])>;
 
-/// It stops after `most` files.
+/// Reads the metadata of a directory and of the files below it, and stops after `most` entries.
 fn stamp(directory: &File, most: usize) -> io::Result<Stamp> {
     let top = PathBuf::from(format!("/proc/self/fd/{}/.", directory.as_raw_fd()));
     let (mut all, mut pending) = (Stamp::new(), vec![top]);
@@ -67,7 +68,7 @@ impl Overlay {
 }
 
 impl Overlays {
-    /// Those of a server that has just started. `base` holds its upper directories.
+    /// Opens the overlays of a fork server that has just started. `base` holds its upper directories.
     pub(crate) fn of(server: u32, base: PathBuf, isolation: &Isolation) -> io::Result<Overlays> {
         let Isolation::Overlay {
             directories,
@@ -104,12 +105,12 @@ impl Overlays {
         })
     }
 
-    /// Whether a further run would find the files that the first one found.
+    /// Whether the next run would see the same files as the first run did.
     pub(crate) fn are_unchanged(&self) -> bool {
         self.all.iter().all(Overlay::is_unchanged)
     }
 
-    /// Whether no file in them was created, changed or removed.
+    /// Whether no file in the overlays was created, changed or removed.
     pub(crate) fn are_empty(&self) -> bool {
         self.all.iter().all(|overlay| {
             let entries = std::fs::read_dir(format!("/proc/self/fd/{}", overlay.upper.as_raw_fd()));
@@ -117,12 +118,12 @@ impl Overlays {
         })
     }
 
-    /// Whether this path lies in one of them.
+    /// Whether this path lies in one of the overlays.
     pub(crate) fn cover(&self, path: &Path) -> bool {
         self.all.iter().any(|overlay| path.starts_with(&overlay.directory))
     }
 
-    /// Replaces the changed ones, and those inside them. After an error, the server is of no further use.
+    /// Mounts fresh overlays in place of the changed ones and of those nested in them. After an error, the fork server is unusable.
     pub(crate) fn renew(&mut self) -> io::Result<()> {
         let changed = self.all.iter().filter(|overlay| !overlay.is_unchanged());
         let changed: Vec<&Path> = changed.map(|overlay| overlay.directory.as_path()).collect();
@@ -165,10 +166,10 @@ impl Overlays {
     }
 }
 
-/// One fresh overlay. Relative paths start at [`Job::base`].
+/// The arguments for mounting one fresh overlay. Relative paths start at [`Job::base`].
 struct Mount {
     directory: CString,
-    /// An earlier fresh overlay must be unmounted first.
+    /// Whether an earlier fresh overlay must be unmounted first.
     replaces: bool,
     lower: CString,
     /// The mount point of the file system that holds `upper` and `work`.
@@ -178,7 +179,7 @@ struct Mount {
     options: CString,
 }
 
-/// What the process that mounts needs. It is prepared beforehand, because that process must not allocate.
+/// The data for the child process that mounts fresh overlays. It is prepared beforehand, because that process must not allocate.
 struct Job {
     entry: Entry,
     base: CString,
@@ -187,7 +188,8 @@ struct Job {
 }
 
 impl Job {
-    /// Only a process with one thread can enter a user namespace. This one shares the tool's memory, so its cost does not grow with that.
+    /// Mounts the overlays in a child process, because only a single-threaded process can enter a user namespace. The child shares the
+    /// tool's memory, so its cost does not grow with the size of that memory.
     fn run_in_child(&self) -> io::Result<()> {
         extern "C" fn child(job: *mut c_void) -> i32 {
             // SAFETY: the job of the caller, which is suspended until this process exits.

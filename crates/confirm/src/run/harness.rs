@@ -1,7 +1,7 @@
 //! The rules by which CTest or Meson judges a run of a test.
 //!
-//! The rules travel in a variable of the test's environment. So they reach every stage, and are stored, verified and
-//! bundled with the rest of the input.
+//! The rules are passed in a variable of the test's environment. So they apply to every run, and are stored, verified and bundled with the
+//! rest of the input.
 
 mod pattern;
 mod tap;
@@ -23,14 +23,14 @@ pub const PREMATURE_EXIT_FILE: &str = "TEST_PREMATURE_EXIT_FILE";
 /// Meson's exit status for an error in a test's setup.
 const HARD_ERROR: i32 = 99;
 
-/// The rules by which a run passes. By default it must exit with status 0.
+/// The rules by which a test harness decides whether a run passes. By default, a run must exit with status 0.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Harness {
-    /// The test must fail.
+    /// Set if the test is expected to fail, and says which failures count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<ExpectedFailure>,
-    /// The exit status by which it skips itself.
+    /// The exit status by which the test reports that it was skipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skip_status: Option<i32>,
     /// An exit status that passes besides 0, because the test's script has accepted it.
@@ -39,28 +39,28 @@ pub struct Harness {
     /// The only exit status that passes, if that is not 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub required_status: Option<i32>,
-    /// Output by which it skips itself.
+    /// Patterns of output by which the test reports that it was skipped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skip_output: Vec<Pattern>,
-    /// If there are any, one must match the output, and the exit status is ignored.
+    /// Patterns of which one must match the output, if there are any. The exit status is then ignored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub pass_output: Vec<Pattern>,
-    /// None may match the output.
+    /// Patterns that make the test fail if one matches its output.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fail_output: Vec<Pattern>,
-    /// Its standard output is in the Test Anything Protocol.
+    /// Set if the test's standard output is in the Test Anything Protocol (TAP).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tap: Option<Tap>,
-    /// A harness may read its output as TAP. If that has a plan, a failed test point is a failure.
+    /// Whether a harness may read the test's output as TAP. If so, and the output has a TAP plan, a failed test point is a failure.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_print_tap: bool,
-    /// A script reads its output, and may judge that by rules of its own.
+    /// Whether a script reads the test's output, and may judge it by rules of its own.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_output_read: bool,
-    /// A script may judge the files that it writes.
+    /// Whether a script may judge the files that the test writes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub are_files_read: bool,
-    /// Each run gets a [`PREMATURE_EXIT_FILE`], and fails if it leaves that behind.
+    /// Whether each run gets a [`PREMATURE_EXIT_FILE`], and fails if it leaves that file behind.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub notices_premature_exit: bool,
 }
@@ -75,35 +75,35 @@ pub enum ExpectedFailure {
     ExitOrCrash,
 }
 
-/// What the harness says about one run.
+/// The result of one run according to the test harness's rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Judgement {
-    /// It passed.
+    /// The test passed.
     Passed,
-    /// It skipped itself.
+    /// The test reported that it was skipped.
     Skipped,
-    /// It failed by its exit status or by a signal.
+    /// The test failed by its exit status or by a signal.
     Failed,
-    /// It failed, although its exit status does not say so.
+    /// The test failed, although its exit status does not say so.
     Rejected(Rejection),
 }
 
 /// Why a run failed, apart from its exit status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rejection {
-    /// It is expected to fail, and passes.
+    /// The test is expected to fail, but passes.
     UnexpectedPass,
-    /// It exits with status 0, and is expected to exit with this one.
+    /// The test exits with status 0, but is expected to exit with this status.
     MissingStatus(i32),
-    /// Its output matches none of these patterns.
+    /// The test's output matches none of these required patterns.
     MissingOutput(Vec<Pattern>),
-    /// Its output matches this pattern.
+    /// The test's output matches this forbidden pattern.
     ForbiddenOutput(Pattern),
     /// This line of TAP is a failed test point.
     TestPoint(String),
-    /// Its TAP is not valid, or ends the test run.
+    /// The test's TAP output is not valid, or aborts the test run with `Bail out!`.
     Protocol(TapError),
-    /// It exited before its test framework had finished.
+    /// The test exited before its test framework had finished.
     PrematureExit,
 }
 
@@ -130,22 +130,22 @@ impl fmt::Display for Rejection {
 /// What a run printed.
 #[derive(Clone, Copy, Debug)]
 pub struct Printed<'a> {
-    /// Its standard output.
+    /// The run's standard output.
     pub stdout: &'a [u8],
-    /// Its standard error.
+    /// The run's standard error.
     pub stderr: &'a [u8],
-    /// False if the middle of a huge output is lost. Then no run fails for what it did not print.
+    /// False if the middle of a huge output was dropped. In that case, a run does not fail because some expected output is missing.
     pub is_whole: bool,
 }
 
 impl Harness {
-    /// The rules in an environment, if it has any.
+    /// Reads the harness rules from an environment, if it has any.
     pub fn of(environment: &[(OsString, OsString)]) -> Option<Harness> {
         let (_, value) = environment.iter().find(|(name, _)| name == VARIABLE)?;
         Harness::parse(value.as_encoded_bytes())
     }
 
-    /// The rules in a value of [`VARIABLE`].
+    /// Parses the harness rules from a value of [`VARIABLE`].
     pub fn parse(value: &[u8]) -> Option<Harness> {
         serde_json::from_slice(value).ok()
     }
@@ -158,7 +158,7 @@ impl Harness {
         }
     }
 
-    /// Whether a run that exits with status 0 can fail.
+    /// Whether these rules can fail a run that exits with status 0.
     pub fn can_reject(&self) -> bool {
         let has_patterns = !self.pass_output.is_empty() || !self.fail_output.is_empty();
         self.failure.is_some()
@@ -270,7 +270,7 @@ mod tests {
         assert!(!passes(&harness, End::Exit(0), "all ok, one leak"));
     }
 
-    /// Stores and bundles hold this text.
+    /// Stores and bundles contain this JSON, so its format must not change.
     #[test]
     fn the_stored_form_is_stable() {
         let text = r#"{"failure":"exit-or-crash","skip_status":77,"skip_output":["a"],"pass_output":["b"],"fail_output":["c"],"tap":{"any_order":true}}"#;

@@ -1,4 +1,4 @@
-//! Executables and libraries, mapped instead of read.
+//! Maps executables and libraries into memory instead of reading them.
 //!
 //! Most of such a file is never looked at. A copy on the heap would also slow down each `fork` that starts a run.
 #![allow(unsafe_code)]
@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-/// The contents of a linked file.
+/// Maps the contents of an executable or a library into memory.
 ///
 /// # Errors
 /// If the file cannot be opened or mapped.

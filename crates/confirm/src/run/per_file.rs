@@ -1,6 +1,6 @@
 //! A cache of values that are computed from the contents of a file.
 //!
-//! A test suite hunts hundreds of times in one executable, which may have hundreds of megabytes.
+//! The hunts of a test suite use one executable hundreds of times, and it may have hundreds of megabytes.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -8,18 +8,18 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A file at one time: device, inode, length and change time.
+/// Identifies one version of a file: device, inode, length and change time.
 type Version = (u64, u64, u64, i64, i64);
 
-/// The cache starts again when it holds this many files.
+/// The cache is emptied when it holds this many files.
 const MAX_FILES: usize = 256;
 /// Two changes within this time may have the same timestamp, so a younger file is not cached.
 const TICK: Duration = Duration::from_millis(100);
 
-/// Locked while its value is computed, so that other threads wait for that instead of computing it too.
+/// The cached value for one file. It is locked while the value is computed, so that other threads wait instead of computing it too.
 type Slot<T> = Arc<Mutex<Option<T>>>;
 
-/// One value for each version of a file.
+/// A cache with one computed value for each version of a file.
 #[derive(Debug, Default)]
 pub struct PerFile<T>(Mutex<BTreeMap<Version, Slot<T>>>);
 
@@ -29,13 +29,13 @@ impl<T: Clone> PerFile<T> {
         PerFile(Mutex::new(BTreeMap::new()))
     }
 
-    /// The value for the file as it is now.
+    /// Returns the cached value for the current version of the file, and calls `compute` if there is none.
     pub fn get(&self, path: &Path, compute: impl FnOnce() -> T) -> T {
         let Ok(value) = self.try_get(path, || Ok::<T, std::convert::Infallible>(compute()));
         value
     }
 
-    /// The same for a computation that can fail. Errors are not cached.
+    /// Returns the cached value for the current version of the file, or else calls `compute`, which can fail. Errors are not cached.
     pub fn try_get<E>(&self, path: &Path, compute: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         let Some(version) = settled_version(path) else {
             return compute();

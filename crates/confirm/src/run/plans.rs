@@ -7,10 +7,11 @@ use deadheat_model::search::{Prefix, Reversals};
 use deadheat_wire::extension::{Ending, Extension, StallLimit};
 use deadheat_wire::plan::{Base, Deviation, Mode, Plan, Policy, Scheduling, Search, Switch, Targets};
 
-/// A run that takes this many times the steps of the first wakes its sleepers early. After as many times the time, it is stopped.
+/// A run with this many times the scheduling points of the first run wakes its sleeping threads early. A run that takes this many times as
+/// long as earlier runs is stopped.
 pub const RUNAWAY_FACTOR: u32 = 20;
 
-/// The plan of the baseline runs. Atomics and back edges are on, so that spin loops yield and loops are counted.
+/// The plan for runs under the default schedule. Atomics and loop back edges are monitored, so that spin loops yield and loops are counted.
 pub(crate) fn baseline() -> Plan {
     let watched = Targets {
         atomics: true,
@@ -19,7 +20,8 @@ pub(crate) fn baseline() -> Plan {
     Plan::new(Mode::Confirm(watched), Policy::Fifo)
 }
 
-/// Limits skipped time to `ns`, and makes work fast for several times as long as these runs took.
+/// A stall limit that lets the scheduler skip at most `ns` of virtual time. Operations take almost no virtual time, for several times as
+/// many steps as the longest of these runs had.
 pub(crate) fn stall_limit(ns: u64, runs: &[&Run]) -> StallLimit {
     const FACTOR: u64 = 16;
     const LEAST_STEPS: u64 = 1 << 12;
@@ -31,7 +33,7 @@ pub(crate) fn stall_limit(ns: u64, runs: &[&Run]) -> StallLimit {
     StallLimit { ns, fast_steps }
 }
 
-/// The same plan under another policy, with nothing recorded or stopped for.
+/// A copy of a plan with another scheduling policy, and without its options to record the run or to stop it at a given point.
 pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
     let usual = Plan::new(plan.mode.clone(), policy);
     Plan {
@@ -50,7 +52,7 @@ pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
     }
 }
 
-/// The plan with these switches.
+/// A copy of a plan whose policy deviates from the default schedule by exactly the thread switches in `kept`.
 pub(crate) fn with(plan: &Plan, kept: &[Deviation]) -> Plan {
     Plan {
         policy: Policy::Deviations {
@@ -60,12 +62,13 @@ pub(crate) fn with(plan: &Plan, kept: &[Deviation]) -> Plan {
     }
 }
 
-/// Recorded switches, named by the thread that loses the turn and its own count of points.
+/// Converts recorded thread switches to deviations, which identify a switch by the descheduled thread and its own count of scheduling
+/// points.
 pub(crate) fn deviations(switches: &[Switch]) -> Vec<Deviation> {
     switches.iter().map(deviation).collect()
 }
 
-/// A recorded switch, named so.
+/// Converts a recorded thread switch to a deviation, which identifies it by the descheduled thread and its own count of scheduling points.
 pub(crate) fn deviation(switch: &Switch) -> Deviation {
     Deviation {
         process: switch.process,
@@ -77,7 +80,7 @@ pub(crate) fn deviation(switch: &Switch) -> Deviation {
     }
 }
 
-/// The plan with a random schedule. Its probability of a switch varies with the seed.
+/// A copy of a plan with a random schedule. The probability of a thread switch varies with the seed.
 pub fn walk(plan: &Plan, seed: u32) -> Plan {
     let switch = [300, 100, 30][seed as usize % 3];
     Plan {
@@ -89,7 +92,7 @@ pub fn walk(plan: &Plan, seed: u32) -> Plan {
     }
 }
 
-/// The time slices that a run recorded, as a policy. A run that recorded none is repeated by its own policy.
+/// A schedule that replays the time slices that a run recorded. If it recorded none, or not all, the plan's own policy repeats the run.
 pub fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
     if records.searches.is_empty() || records.searches.iter().any(|observed| observed.truncated) {
         return plan.scheduling();
@@ -109,9 +112,9 @@ pub fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
     }
 }
 
-/// Whether a run has had many times the scheduling points of the baseline run that its plan knows.
+/// Whether a run has had at least `RUNAWAY_FACTOR` times the scheduling points of the baseline run, as given in its plan.
 pub fn is_runaway(plan: &Plan, run: &Run) -> bool {
-    /// Spin loops alone make a short run many times longer.
+    /// The baseline counts as at least this many steps, because spin loops alone can make a short run many times longer.
     const LEAST_STEPS: u64 = 1 << 10;
     let Ending::Measured { steps, .. } = plan.extension.ending else {
         return false;

@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Each idle server holds its patched code, and perhaps a working copy.
+/// The maximum number of idle fork servers. Each holds its patched code in memory, and perhaps a copy of the working directory.
 const MAX_IDLE: usize = 32;
-/// It also holds a few descriptors, so there is at most one for this many that the tool may open.
+/// An idle fork server holds a few file descriptors, so at most one is kept for every this many descriptors that the tool may open.
 const DESCRIPTORS_PER_SERVER: u64 = 32;
 
 static FILE_CHANGES: AtomicU64 = AtomicU64::new(0);
@@ -24,13 +24,13 @@ pub fn files_changed() {
     FILE_CHANGES.fetch_add(1, SeqCst);
 }
 
-/// `wanted` idle servers, or as many as the limit on open files allows.
+/// The number of idle fork servers to keep: `wanted`, or fewer if the limit on open files requires it.
 pub(crate) fn idle_limit(wanted: usize) -> usize {
     let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     descriptors.map_or(wanted, |most| wanted.min((most / DESCRIPTORS_PER_SERVER) as usize))
 }
 
-/// What the runs of one server have in common.
+/// The properties that all runs of one fork server must have in common.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Kind {
     pub patches: Patches,
@@ -51,7 +51,7 @@ pub(crate) fn file_changes() -> u64 {
 
 #[derive(Debug, Default)]
 pub(crate) struct Pool {
-    /// The most recently used first.
+    /// The idle fork servers, with the most recently used first.
     idle: Mutex<VecDeque<(Kind, Server)>>,
     started: AtomicU64,
 }
@@ -61,7 +61,8 @@ impl Pool {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An idle server of this kind that `suits`, if possible one whose worker has last served the stage with this number.
+    /// Takes an idle fork server of this kind that `suits` accepts. Prefers one whose worker last ran the command of the stage numbered
+    /// `stage`.
     pub(crate) fn take(&self, kind: &Kind, stage: u64, suits: impl Fn(&Server) -> bool) -> Option<Server> {
         let mut idle = self.idle();
         let has_served = |server: &Server| server.worker.as_ref().is_some_and(|(worker, _)| worker.stage == stage);
@@ -72,7 +73,7 @@ impl Pool {
         idle.remove(at).map(|(_, server)| server)
     }
 
-    /// Keeps a server for further runs. The one that was idle longest may have to end.
+    /// Keeps a fork server for further runs. If the pool is full, the server that has been idle longest is ended.
     pub(crate) fn put(&self, kind: Kind, server: Server) {
         let most = idle_limit(MAX_IDLE);
         let mut idle = self.idle();
@@ -88,7 +89,7 @@ impl Pool {
         self.started.fetch_add(1, SeqCst);
     }
 
-    /// The servers that were started so far.
+    /// The number of fork servers that were started so far.
     pub(crate) fn started(&self) -> u64 {
         self.started.load(SeqCst)
     }

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 /// The files of a run, and its environment.
 #[derive(Debug)]
 pub(crate) struct Prepared {
-    /// The modules that the run begins with.
+    /// The instrumented modules that are known when the run begins.
     pub modules: Vec<Module>,
     pub directory: RunDirectory,
     /// The working directory.

@@ -18,7 +18,7 @@ pub enum Restriction {
     Mounts,
     /// Landlock forbids writes to them, and new entries in their ancestors.
     Landlock,
-    /// The kernel offers neither, so they can still be written.
+    /// The kernel offers neither read-only mounts nor Landlock, so the directories can still be written.
     Unavailable,
 }
 
@@ -62,7 +62,8 @@ fn enter_namespace(as_user: bool) -> io::Result<()> {
     mount(c"none", c"/", libc::MS_REC | libc::MS_SLAVE)
 }
 
-/// Ubuntu grants a user namespace in which nothing is allowed. No process can leave that again, so a child tries first.
+/// Whether a usable user namespace can be created. Ubuntu grants one in which nothing is allowed, and no process can leave it again, so a
+/// child process tries first.
 fn has_user_namespaces() -> bool {
     let mut status = 1;
     // SAFETY: the process has one thread, so its child may run any code.

@@ -1,4 +1,4 @@
-//! Files that a run gets in the state that a test command had left them in.
+//! Restores files for a run to the state that a test command had left them in.
 //!
 //! They are entries of [`crate::Chosen::files`], so they are stored, verified and bundled with the rest of the input. The name of
 //! such an entry is a path, a NUL, a letter for the kind of file, and its permissions in octal. An entry without a NUL replaces
@@ -12,21 +12,21 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
-/// The time of a restored file. The virtual clock starts a little later.
+/// The access and modification time of a restored file. The virtual clock starts a little later.
 const TIME: libc::timespec = libc::timespec {
     tv_sec: 1_699_999_000,
     tv_nsec: 0,
 };
 
-/// A name and contents.
+/// A file to restore: a name that encodes its path and kind, and its contents.
 pub type Entry = (Vec<u8>, Vec<u8>);
 
-/// What an entry puts at its path.
+/// The kind of file that a restored entry puts at its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The file that is there, with the entry's contents.
+    /// The existing file, with its contents replaced by the entry's.
     Replacement,
-    /// Nothing.
+    /// No file: whatever is at the path is removed.
     Absent,
     /// A directory.
     Directory,
@@ -36,7 +36,7 @@ pub enum Kind {
     Link,
 }
 
-/// The name of an entry. `path` is absolute, or relative to the working directory.
+/// Encodes a path and a kind of file as the name of an entry. `path` is absolute, or relative to the working directory.
 pub fn name(path: &Path, kind: Kind) -> Vec<u8> {
     let tag = match kind {
         Kind::Replacement => String::new(),
@@ -63,7 +63,7 @@ pub fn parse(name: &[u8]) -> (&Path, Kind) {
     (path, kind)
 }
 
-/// An absolute path without `.`, `..` and symbolic links before its last component. Its end need not exist.
+/// Resolves `.`, `..` and all symbolic links before the last component of an absolute path. The final components need not exist.
 pub fn resolved(path: &Path) -> PathBuf {
     let (mut result, mut parts) = (PathBuf::from("/"), path.components().peekable());
     while let Some(part) = parts.next() {
@@ -84,10 +84,10 @@ pub(crate) fn existing_directory(path: &Path) -> &Path {
     path.ancestors().find(|above| above.is_dir()).unwrap_or(path)
 }
 
-/// What the child of a fork does to put one entry in place.
+/// The prepared data with which a forked child restores one file, directory or link.
 pub(super) struct Restoration {
     path: CString,
-    /// What lies below a directory that has to go, innermost first.
+    /// The contents of a directory at the path, which must be removed, innermost first.
     below: Vec<CString>,
     kind: Kind,
     contents: Vec<u8>,
@@ -135,12 +135,12 @@ impl Restoration {
         Ok(restoration)
     }
 
-    /// Such an entry is put in place first, since it may be the working directory.
+    /// Whether the entry's path is absolute. Such an entry is restored first, since it may be the working directory.
     pub fn is_absolute(&self) -> bool {
         self.path.as_bytes().starts_with(b"/")
     }
 
-    /// It only makes system calls.
+    /// Puts the entry in place of whatever is at its path. Only makes system calls, so it is safe after a fork.
     pub fn put(&self) -> io::Result<()> {
         let path = self.path.as_ptr();
         // SAFETY: live C strings; the contents of a link end in a NUL.

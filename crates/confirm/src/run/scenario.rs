@@ -6,20 +6,20 @@ use deadheat_api::protocol::history::{History, Note};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_wire::scenario::Message;
 
-/// One execution of a scenario, with the scheduling points of each call.
+/// One execution of a generated test's scenario: its history of calls, and the number of scheduling points in each call.
 pub type Execution = (History, Vec<u64>);
 
-/// See the module.
+/// The messages that the generated tests of a run have reported, and the verdict on their execution.
 #[derive(Clone, Debug, Default)]
 pub struct Generated {
-    /// The records, in order.
+    /// The messages of the generated tests, in order.
     pub messages: Vec<Message>,
-    /// What the serial runs say of the execution, if the run was one of a scenario.
+    /// The result of comparing the execution with serial runs of its scenario, if the run executed a scenario.
     pub verdict: Option<Verdict>,
 }
 
 impl Generated {
-    /// The description of each test, or none where it cannot be read.
+    /// The description of each generated test, or `None` for one that cannot be parsed.
     pub fn tests(&self) -> impl Iterator<Item = Option<Description>> {
         self.messages.iter().filter_map(|message| match message {
             Message::Description(text) => Some(Description::parse(text)),

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 /// The time that a command has to end by itself after SIGTERM.
 const GRACE: Duration = Duration::from_secs(1);
-/// Waits for the end of its input. The second attempt removes what dying processes have written meanwhile.
+/// A shell script that waits for the end of its input, and then removes the directory `$1`. A second attempt removes what dying processes
+/// have written meanwhile.
 const REMOVE: &str = r#"read line; rm -rf "$1"; sleep 1; rm -rf "$1""#;
 
 /// A process that removes a directory if the tool is killed before this is dropped.
@@ -17,7 +18,7 @@ const REMOVE: &str = r#"read line; rm -rf "$1"; sleep 1; rm -rf "$1""#;
 pub struct Janitor(Option<Child>);
 
 impl Janitor {
-    /// Without a shell, the directory only stays behind.
+    /// Starts the process that removes `directory` if the tool is killed. If no shell can be started, the directory just stays behind.
     pub fn of(directory: &Path) -> Janitor {
         let start = |directory| {
             let mut shell = Command::new("/bin/sh");
@@ -42,8 +43,8 @@ impl Drop for Janitor {
     }
 }
 
-/// Starts the command below a supervisor, which kills all that descends from it if the starting thread ends first. That thread
-/// must wait for it. Daemons stay alive if the command exits by itself.
+/// Makes the command start below a supervisor process, which kills all its descendants if the starting thread ends first. That thread must
+/// wait for the supervisor. Daemons stay alive if the command exits by itself.
 pub fn supervised(command: &mut Command) -> &mut Command {
     // SAFETY: only system calls on plain values, which are safe between fork and exec.
     unsafe { command.pre_exec(|| processes::supervise(true)) }
@@ -78,7 +79,7 @@ pub fn kill(process: u32) {
     }
 }
 
-/// Has the command's process killed when the thread that starts it ends, however it ends. That thread must wait for it.
+/// Makes the kernel kill the command's process when the thread that starts it ends, for any reason. That thread must wait for the process.
 pub fn tie_to_this_thread(command: &mut Command) -> &mut Command {
     let tool = std::process::id();
     // SAFETY: only system calls on plain values, which are safe between fork and exec.

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// `$DEADHEAT_CACHE`, else a folder in the user's cache directory.
+/// The path of deadheat's cache: `$DEADHEAT_CACHE`, or else a folder in the user's cache directory.
 pub fn directory() -> io::Result<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
     let directory = set("DEADHEAT_CACHE")
@@ -17,10 +17,10 @@ pub fn directory() -> io::Result<PathBuf> {
 
 /// The directory in the cache that has one directory for each private build.
 pub const BUILDS: &str = "builds";
-/// The directory in each of these that stands for the root of the file system.
+/// The subdirectory of each private build's directory that stands for the root of the file system.
 pub const BUILD_ROOT: &str = "root";
 
-/// A text that names the user's own files in place of their copies in a private build.
+/// Replaces the paths of copies in a private build by the paths of the user's original files, throughout a text.
 pub fn with_original_paths(text: Cow<'_, str>) -> Cow<'_, str> {
     static START: LazyLock<Option<String>> = LazyLock::new(|| {
         Some(format!(
@@ -45,13 +45,14 @@ pub fn with_original_paths(text: Cow<'_, str>) -> Cow<'_, str> {
     original.into()
 }
 
-/// Lets the runs in this scratch directory read the cache. They cannot write to it, since their files are private.
+/// Lets the runs in this scratch directory read the cached data on prebuilt libraries. They cannot write to the cache, since their files
+/// are private.
 pub(crate) fn offer_libraries(scratch: &Path) -> io::Result<()> {
     std::fs::create_dir(scratch.join(NEW_LIBRARIES))?;
     std::os::unix::fs::symlink(directory()?.join(NEW_LIBRARIES), scratch.join(KNOWN_LIBRARIES))
 }
 
-/// Copies what those runs have stored to the cache. The runtime ignores a file that is only partly written.
+/// Copies the data on prebuilt libraries that the runs in `scratch` have stored into the cache. The runtime ignores a partly written file.
 pub(crate) fn keep_libraries(scratch: &Path) -> io::Result<()> {
     let cache = directory()?.join(NEW_LIBRARIES);
     for file in std::fs::read_dir(scratch.join(NEW_LIBRARIES))? {

@@ -1,7 +1,7 @@
 //! Finds the environment variables that shell commands ask for by name.
 //!
-//! A controlled process records its calls of `getenv`. A shell is not controlled, so the names that its command or its script
-//! expands stand for what it asks for.
+//! A process under the runtime's control records its calls of `getenv`. A shell is not under control, so it is assumed to read the
+//! variables that its command or its script expands.
 
 use std::collections::BTreeSet;
 use std::fs::File;

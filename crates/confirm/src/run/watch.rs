@@ -1,4 +1,4 @@
-//! Tells whether anything below a directory has changed, so that runs can reuse a working copy until one writes to it.
+//! Detects whether anything below a directory has changed, so that runs can reuse a working copy until one writes to it.
 //!
 //! It uses inotify, because file times miss writes through a mapping. The program under test needs the user's inotify
 //! quota too, so all watches share one instance and are limited in number.
@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
-/// Directories that are watched at once: half of the kernel's lowest default limit.
+/// The maximum number of directories that are watched at once: half of the kernel's lowest default limit.
 const MAX_DIRECTORIES: usize = 4096;
 const CHANGES: WatchFlags = WatchFlags::ALL_EVENTS
     .difference(WatchFlags::ACCESS)
@@ -45,7 +45,7 @@ impl Instance {
         Ok(watch)
     }
 
-    /// If events were lost, every directory counts as changed.
+    /// Reads the pending inotify events, and marks their directories as changed. If events were lost, every directory counts as changed.
     fn read_events(&mut self) {
         let mut buffer = [MaybeUninit::uninit(); 4096];
         let mut events = inotify::Reader::new(&self.fd, &mut buffer);
@@ -64,7 +64,7 @@ impl Instance {
 pub(crate) struct Watch(Vec<i32>);
 
 impl Watch {
-    /// No two watches may cover the same directory.
+    /// Starts to watch the directory tree at `root`. No two watches may cover the same directory.
     pub(crate) fn new(root: &Path) -> io::Result<Watch> {
         let (mut watch, mut pending) = (Watch(Vec::new()), vec![root.to_path_buf()]);
         while let Some(directory) = pending.pop() {
@@ -77,7 +77,8 @@ impl Watch {
         Ok(watch)
     }
 
-    /// A file that was opened for writing counts as changed once it is closed.
+    /// Whether nothing in the tree has changed since the watch began. A file that was opened for writing counts as changed once it is
+    /// closed.
     pub(crate) fn is_unchanged(&self) -> bool {
         Instance::get().is_ok_and(|mut instance| {
             instance.read_events();

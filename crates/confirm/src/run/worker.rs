@@ -1,4 +1,4 @@
-//! A worker: a fork of a server that makes run after run in one process. [`deadheat_wire::worker`] describes its messages.
+//! A worker is a child of a fork server that makes many runs in one process. [`deadheat_wire::worker`] describes its messages.
 #![allow(unsafe_code)]
 
 use crate::run::StopReason;
@@ -19,39 +19,39 @@ use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) struct Worker {
-    /// It is none before the process has started, and after it has been waited for.
+    /// The pidfd of the worker's process. It is `None` before the process has started, and after it has been waited for.
     process: Option<OwnedFd>,
     file: File,
     mapping: MmapRaw,
-    /// The flags of the next request that say what has changed.
+    /// The flags for the next request that say whether the command or the files have changed.
     news: u32,
-    /// It keeps no snapshot.
+    /// Whether the worker makes only one run, and so keeps no snapshot.
     pub makes_one_run: bool,
-    /// The number of the stage whose command it has.
+    /// The number of the stage whose command the worker currently has.
     pub stage: u64,
-    /// The digest of that command without its arguments.
+    /// The hash of the worker's current command without its arguments.
     pub digest: u64,
 }
 
-/// The snapshots with which a run may begin, as the [`Mailbox`] describes them.
+/// The keys of the snapshots from which a run may begin, as the [`Mailbox`] describes them.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Keys {
     pub own: u64,
     pub shared: u64,
 }
 
-/// How a request has ended.
+/// How a request to a worker process has ended.
 pub(crate) enum Reply {
     /// The worker has answered with these flags of [`deadheat_wire::worker::answer`], and this result.
     Answered(u32, u64),
-    /// It was killed for this reason.
+    /// The worker was killed for this reason.
     Stopped(StopReason),
-    /// It has died.
+    /// The worker has died without answering.
     Lost,
 }
 
 impl Worker {
-    /// Prepares the shared file in the directory of its runs, with this size.
+    /// Prepares a worker: creates the file that it shares with the tool, with `size` bytes, in the directory of its runs.
     pub(crate) fn new(directory: &Path, size: u64, makes_one_run: bool) -> io::Result<Worker> {
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(true);
@@ -73,7 +73,7 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Takes the process that a server has started for it.
+    /// Takes ownership of the process that a fork server has started for this worker.
     pub(crate) fn adopt(&mut self, pid: i32) -> io::Result<()> {
         let pid = Pid::from_raw(pid.max(0)).ok_or(io::ErrorKind::OutOfMemory)?;
         let process = pidfd_open(pid, PidfdFlags::empty()).inspect_err(|_| {
@@ -89,7 +89,7 @@ impl Worker {
         unsafe { &*self.mapping.as_ptr().cast() }
     }
 
-    /// Gives further runs the command of a stage.
+    /// Sets the command (arguments and environment) of the worker's further runs to that of the stage numbered `stage`.
     pub(crate) fn set_command(&mut self, stage: u64, command: &[u8]) -> io::Result<()> {
         if COMMAND_AT + command.len() > PLAN_AT {
             return Err(io::ErrorKind::ArgumentListTooLong.into());
@@ -100,12 +100,12 @@ impl Worker {
         Ok(())
     }
 
-    /// Its server gets fresh overlays.
+    /// Notes that the worker's fork server gets fresh overlays, so that the next request says that the files have changed.
     pub(crate) fn note_new_files(&mut self) {
         self.news |= request::NEW_FILES;
     }
 
-    /// Asks for a run. The plan must fit into the file.
+    /// Asks the worker for a run. The encoded plan must fit into the file that the worker shares with the tool.
     pub(crate) fn ask(&mut self, plan: &[u8], keys: Keys, checks: bool) -> io::Result<()> {
         self.file.write_all_at(plan, PLAN_AT as u64)?;
         let news = std::mem::take(&mut self.news);

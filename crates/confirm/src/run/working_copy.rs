@@ -13,42 +13,42 @@ use std::io::{self, Read};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
-/// Further ancestors get no links once there are this many: each is made and removed in every run.
+/// Once this many symbolic links exist in the copied ancestors, further ancestors get none: each link is made and removed in every run.
 const MAX_LINKS: usize = 256;
 
-/// Limits of what is copied for each run.
+/// The maximum number of bytes that are copied for each run. `MAX_ENTRIES` limits the number of directory entries.
 const MAX_BYTES: u64 = 64 << 20;
 /// Up to this size a whole copy takes no longer than a short run.
 const SMALL_BYTES: u64 = 4 << 20;
 const MAX_ENTRIES: usize = 5_000;
-/// The entries that are copied of a directory that exceeds those limits.
+/// The number of entries that are copied from a working directory that exceeds `MAX_BYTES` or `MAX_ENTRIES`.
 const TOP_ENTRIES: usize = 500;
-/// The store, which no run needs.
+/// The name of deadheat's store directory, which is not copied because no run needs it.
 const STORE: &str = ".deadheat";
 /// Directories of version control and of build systems. Others are known by their `CACHEDIR.TAG`, as cargo's `target` is.
 const GENERATED_DIRECTORIES: [&str; 4] = [".git", "CMakeFiles", "_deps", "meson-private"];
 /// How executables, shared libraries, object files and archives begin.
 const BINARY_MAGIC: [&[u8; 4]; 2] = [b"\x7fELF", b"!<ar"];
 
-/// What is copied of a working directory.
+/// How much of a working directory is copied for a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Copied {
-    /// All of it.
+    /// The whole directory is copied.
     Everything,
-    /// All but build output, which is linked: it is most of a build directory, and tests do not change it.
+    /// Everything is copied but build output, which is linked: it is most of a build directory, and tests do not change it.
     AllButBuildOutput,
-    /// The same for the directories nearest to the top, as far as a small copy holds them. All else is linked.
+    /// Only the levels nearest to the top are copied, without build output, as far as they fit into a small copy. All else is linked.
     Top,
 }
 
-/// What a copy still has room for.
+/// The number of entries and bytes that may still be added to a copy of the working directory.
 struct Room {
     entries: usize,
     bytes: u64,
 }
 
 impl Room {
-    /// Takes the room for a file's contents, or for the entries of a directory.
+    /// Reserves capacity for a file's contents, or for the entries of a directory. Returns false if there is not enough left.
     fn take(&mut self, entry: &DirEntry) -> io::Result<bool> {
         let metadata = entry.metadata()?;
         let needed = match metadata.is_dir() {
@@ -65,7 +65,7 @@ impl Room {
 }
 
 impl Copied {
-    /// What fits the limits. Build output that an argument names is input, and is copied if possible.
+    /// Chooses the most complete copy that fits the size limits. Build output that an argument names is input, and is copied if possible.
     pub(crate) fn choose(directory: &Path, arguments: &[OsString]) -> Copied {
         let is_linked = |path: &Path| path != directory && path.starts_with(directory) && is_build_output(path);
         let named = |argument: &OsString| directory.join(argument).ancestors().any(is_linked);
@@ -161,7 +161,7 @@ impl Copied {
     }
 }
 
-/// Programs look at the times of their input files.
+/// Copies the modification time of a file, because programs look at the times of their input files.
 fn copy_time(from: &Path, to: &Path) -> io::Result<()> {
     File::open(to)?.set_modified(from.metadata()?.modified()?)
 }
@@ -187,7 +187,8 @@ fn below(root: &Path, canonical: &Path) -> PathBuf {
     root.join(canonical.strip_prefix("/").unwrap_or(canonical))
 }
 
-/// Makes the copy. `replaced` are the files that will be put into it, relative to the directory.
+/// Copies the working directory to its place below `root`. `replaced` are the files that will be put into the copy, relative to
+/// `directory`.
 pub(crate) fn make(directory: &Path, root: &Path, copied: Copied, replaced: &[&Path]) -> io::Result<()> {
     let directory = &directory.canonicalize()?;
     copied.copy(

@@ -31,24 +31,24 @@ use std::time::{Duration, Instant};
 
 /// A start-up that takes less processor time than this is not worth a checkpoint.
 const SHORTEST_START_UP: Duration = Duration::from_millis(2);
-/// Maximum of idle checkpoints, each of which holds the memory of its start-up.
+/// The maximum number of idle checkpoints, each of which holds the memory of its start-up.
 const MAX_IDLE: usize = 8;
-/// The same for those that the tests of a pytest suite share, which need every kind.
+/// The maximum number of idle checkpoints that the tests of a pytest suite share. Those tests need every kind of checkpoint.
 const MAX_SHARED: usize = 32;
-/// Maximum of bytes that a start-up may have written to one output.
+/// The maximum number of bytes that a start-up may have written to its standard output or to its standard error.
 const MAX_OUTPUT: u64 = 1 << 20;
-/// Checkpoints may be lost to changed files this much more often than they are reused.
+/// Checkpoints are disabled once the number lost to changed files exceeds the number of reuses by more than this.
 const MAX_LOSSES: u64 = 2;
-/// Forked runs that are remembered for comparison with their repetitions.
+/// The number of recent forked runs that are remembered for comparison with their repetitions from scratch.
 const REMEMBERED: usize = 256;
 
-/// What the runs of one checkpoint have in common: the start-up's plan, and how many modules have their numbers.
+/// What the runs of one checkpoint have in common: the plan of the start-up, and the number of modules that have been numbered.
 type Key = (Plan, usize);
 
-/// A program that is stopped before its first thread, and what its files held then.
+/// A program that is paused before it starts its first thread, with the contents that its record file and outputs had then.
 struct Checkpoint {
     worker: Option<Worker>,
-    /// It is taken only when the checkpoint ends.
+    /// The fork server that runs the checkpoint, with its files. This is `None` only while the checkpoint is dropped.
     hired: Option<Hired>,
     host: Weak<Host>,
     key: Key,
@@ -60,22 +60,22 @@ struct Checkpoint {
 #[derive(Default)]
 struct Pool {
     open: bool,
-    /// The shortest controlled run from scratch, which no start-up is longer than.
+    /// The duration of the shortest controlled run from scratch, which is an upper bound on the duration of the start-up.
     shortest_run: Option<Duration>,
-    /// The least recently used first.
+    /// The idle checkpoints, with the least recently used first.
     idle: Vec<Checkpoint>,
-    /// The keys of those that are starting or have a run going on.
+    /// The keys of the checkpoints that are starting or are making a run.
     busy: Vec<Key>,
-    /// Whether the last run took longer than a start-up: then another checkpoint is better than waiting for one.
+    /// Whether the last run took longer than a start-up. If so, starting another checkpoint is better than waiting for a busy one.
     runs_are_long: bool,
     forked: u64,
     reused: u64,
     lost: u64,
-    /// Digests of the plans of the last forked runs, with their ends and schedule hashes.
+    /// The hashes of the plans of the latest forked runs, each with how the run ended and the hash of its schedule.
     recent: VecDeque<(u64, End, Option<u64>)>,
 }
 
-/// The checkpoints of a stage.
+/// The checkpoints of a program: processes that are paused at the end of its start-up, and from which runs are forked.
 #[derive(Default)]
 pub(super) struct Checkpoints {
     pool: Mutex<Pool>,
@@ -98,7 +98,7 @@ impl Checkpoints {
         self.pool().open = true;
     }
 
-    /// Whether they are allowed, and the start-up may be long enough.
+    /// Whether checkpoints are allowed, and the program's start-up may be long enough to be worth one.
     pub(super) fn may_pay(&self) -> bool {
         let pool = self.pool();
         pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP)
@@ -112,7 +112,7 @@ impl Checkpoints {
         self.returned.notify_all();
     }
 
-    /// A run was made from scratch. If the same plan was forked lately with another result, checkpoints are given up.
+    /// Notes a run that was made from scratch. If a recent forked run of the same plan had a different result, checkpoints are disabled.
     pub(super) fn note_fresh(&self, plan: &Plan, run: &Run) {
         if matches!(run.end, End::Stopped(_)) {
             return;
@@ -129,7 +129,8 @@ impl Checkpoints {
         }
     }
 
-    /// Reserves a checkpoint for a run: an idle one, or `Some(None)` if the caller is to start one.
+    /// Reserves a checkpoint for a run. Returns an idle one, `Some(None)` if the caller must start one, or `None` if checkpoints are
+    /// disabled.
     fn reserve(&self, key: &Key) -> Option<Option<Checkpoint>> {
         let waits = |pool: &mut Pool| {
             pool.open && !pool.runs_are_long && pool.busy.contains(key) && pool.idle.iter().all(|c| c.key != *key)
@@ -145,7 +146,7 @@ impl Checkpoints {
         Some(idle.map(|at| pool.idle.remove(at)))
     }
 
-    /// Ends a reservation, with the checkpoint if it can serve another run.
+    /// Ends the reservation of a checkpoint. `checkpoint` goes back to the pool, and is `None` if it cannot serve another run.
     fn release(&self, key: &Key, checkpoint: Option<Checkpoint>, max_idle: usize) {
         let mut pool = self.pool();
         if let Some(at) = pool.busy.iter().position(|busy| busy == key) {
@@ -161,7 +162,7 @@ impl Checkpoints {
     }
 }
 
-/// What a forked run and its repetition from scratch must agree in.
+/// The values in which a forked run and its repetition from scratch must agree: plan hash, ending and schedule hash.
 fn summary(plan: &Plan, run: &Run) -> (u64, End, Option<u64>) {
     let mut digest = DefaultHasher::new();
     let mut plan = plan.clone();
@@ -171,12 +172,13 @@ fn summary(plan: &Plan, run: &Run) -> (u64, End, Option<u64>) {
 }
 
 impl Stage {
-    /// Runs that were forked after the program's start-up.
+    /// The number of runs that were forked after the program's start-up.
     pub fn forked_after_start_up(&self) -> u64 {
         self.checkpoints.pool().forked
     }
 
-    /// Makes the run from a checkpoint, in place or in a fork; `None` if it is to be started in another way.
+    /// Makes the run from a checkpoint, in its reused worker process or in a fork. Returns `None` if the run must be started in another
+    /// way.
     pub(super) fn by_checkpoint(&self, plan: &Plan, in_place: Option<Begin>) -> Result<Option<Run>, RunError> {
         let may_pay = self.checkpoints.may_pay();
         let modules = self.modules.lock().map_or(0, |modules| modules.len());
@@ -261,7 +263,7 @@ impl Stage {
         Ok(checkpoint)
     }
 
-    /// Has the checkpoint's worker make a run.
+    /// Asks the checkpoint's worker process to make a run, and waits for the result.
     fn by_own_worker(&self, checkpoint: &mut Checkpoint, plan: &Plan, begin: Begin) -> Result<Attempt, RunError> {
         let Some(Hired { server, place, .. }) = &checkpoint.hired else {
             return Ok(self.failed_attempt());
@@ -287,7 +289,7 @@ impl Stage {
         Ok(attempt)
     }
 
-    /// Has the checkpoint fork a run; `None` if it died.
+    /// Asks the checkpoint to fork a run, and waits for the result. Returns `None` if the checkpoint has died.
     fn fork(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Option<Run>, RunError> {
         let Some(Hired { server, place, .. }) = &mut checkpoint.hired else {
             return Ok(None);
@@ -314,7 +316,7 @@ impl Stage {
     }
 }
 
-/// Makes a checkpoint's files what they were at the end of the start-up.
+/// Resets a checkpoint's record header and output files to their contents at the end of the start-up.
 fn reset(place: &Prepared, header: &[u8], outputs: &[Vec<u8>; 2]) -> io::Result<()> {
     record(place)?.write_all_at(header, 0)?;
     [&place.stdout, &place.stderr]
@@ -353,7 +355,7 @@ fn record(place: &Prepared) -> io::Result<&File> {
     place.record.as_ref().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-/// What the start-up wrote to an output.
+/// Reads what the program's start-up wrote to an output file. Fails if that is more than `MAX_OUTPUT` bytes.
 fn contents(output: &File) -> io::Result<Vec<u8>> {
     let len = output.metadata()?.len();
     if len > MAX_OUTPUT {

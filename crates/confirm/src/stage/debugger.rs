@@ -1,4 +1,4 @@
-//! A run in gdb, on the terminal and the real files.
+//! Runs the program in gdb, on the terminal and the real file system.
 //!
 //! Each place at which the user can stop has a plan of its own, at which the runtime raises SIGTRAP. The scripts in
 //! `debugger/` go to a place by starting the program again with that plan, and hide the runtime's frames.
@@ -11,7 +11,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, ExitStatus};
 use std::{fs, io};
 
-/// The Python package, which is written into the run's directory.
+/// The name of the Python package with the gdb scripts, which is written into the run's directory.
 const PACKAGE: &str = "deadheat_gdb";
 const MODULES: [(&str, &str); 7] = [
     ("__init__.py", include_str!("debugger/__init__.py")),
@@ -90,7 +90,7 @@ impl Executor<'_> {
     }
 }
 
-/// A space and a word for the shell with which gdb starts the program.
+/// Quotes a word for the shell with which gdb starts the program, and puts a space before it.
 fn quoted(word: &OsStr) -> Vec<u8> {
     [b" ", &*shlex::bytes::try_quote(word.as_bytes()).unwrap_or_default()].concat()
 }

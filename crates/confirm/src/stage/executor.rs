@@ -1,6 +1,7 @@
-//! The executor: the only way to start a run. Every search and proof asks it for its runs, and it charges, cuts and spreads them.
+//! The executor is the only way to start a run. Every search and proof asks it for runs. It charges their cost to an account, cuts them off
+//! at a cost limit, and spreads them over parallel jobs.
 //!
-//! The functions of [`Stage`] that start a process are private to its module, and this file alone calls them for others.
+//! The functions of [`Stage`] that start a process are private to its module. Other modules reach them only through this file.
 
 use super::{Begin, Run, RunError, Stage, workers};
 use crate::outcome::log::Log;
@@ -9,11 +10,11 @@ use deadheat_model::cost::Cost;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// What the tool spends on any run: to start it, and to read its records.
+/// The fixed cost of any run: the tool's work to start it and to read its records.
 const RUN_OVERHEAD: Cost = 350;
 
-/// What a run under this plan is charged, in percent of the cost of its counts. Stale reads need the history of each atomic variable, and
-/// a run that watches statements must patch them.
+/// The cost of a run under this plan, in percent of the cost computed from its counts. Stale reads need the history of each atomic
+/// variable, and a run that monitors single statements must patch them.
 fn percent(plan: &Plan) -> u64 {
     match plan.mode {
         _ if plan.extension.weak.is_some() => 200,
@@ -26,12 +27,12 @@ fn percent(plan: &Plan) -> u64 {
 #[derive(Debug, Default)]
 pub struct Account {
     spent: AtomicU64,
-    /// The cost at which the next run is cut; 0 if it is not.
+    /// The cost at which the next run is cut off, or 0 for no limit.
     limit: AtomicU64,
 }
 
 impl Account {
-    /// An account whose first run is cut at `limit`. Later runs examine what that one has shown, so they are not cut.
+    /// An account whose first run is cut off at the cost `limit`. Later runs examine what the first has shown, so they have no limit.
     pub fn with_limit(limit: Option<Cost>) -> Account {
         Account {
             limit: limit.map_or(0, |limit| limit.max(1)).into(),
@@ -50,7 +51,7 @@ impl Account {
     }
 }
 
-/// Starts the runs of one stage.
+/// Starts the runs of one program, charges their cost to an optional account, and adds their signs (symptoms) to an optional log.
 #[derive(Clone, Copy, Debug)]
 pub struct Executor<'a> {
     stage: &'a Stage,
@@ -59,7 +60,7 @@ pub struct Executor<'a> {
 }
 
 impl Stage {
-    /// The executor of runs that no search pays for, and whose signs the caller reads itself.
+    /// An executor without an account or a log: no search is charged for its runs, and the caller examines their results itself.
     pub fn executor(&self) -> Executor<'_> {
         Executor {
             stage: self,
@@ -91,7 +92,7 @@ impl<'a> Executor<'a> {
         Executor { log: Some(log), ..self }
     }
 
-    /// The same executor for another stage of the program.
+    /// An executor for another stage (set of run conditions) of the same program. It keeps the log, but has no account.
     pub(crate) fn on(self, stage: &'a Stage) -> Executor<'a> {
         Executor {
             stage,
@@ -100,12 +101,13 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// See [`Log::submit`].
+    /// Adds the signs of a run to the executor's log, if it has one, marked as found by a search. See [`Log::submit`].
     pub fn submit(self, plan: &Plan, run: &Run) {
         self.log.iter().for_each(|log| log.submit(plan, run));
     }
 
-    /// Learns the uses of freed blocks that the default schedule shows at this plan's targets, the start-up included.
+    /// Learns which uses of freed blocks also occur under the default schedule, at the code that this plan monitors, including the
+    /// start-up.
     pub(crate) fn learn_baseline_uses(self, plan: &Plan) -> Result<(), RunError> {
         self.learn_ordinary_uses(plan, self.log)
     }
@@ -127,8 +129,8 @@ impl<'a> Executor<'a> {
         run
     }
 
-    /// Runs the program under a plan, and demands that the runtime was in control. Uses of freed blocks that a baseline run shows too
-    /// are set apart in its records.
+    /// Runs the program under a plan, and fails unless the runtime was in control. Uses of freed blocks that also occur under the default
+    /// schedule are listed separately in the run's records.
     pub fn run(self, plan: &Plan) -> Result<Run, RunError> {
         let mut given = self.given(plan);
         if let Some(limit @ 1..) = self.account.map(|account| account.limit.swap(0, Relaxed)) {
@@ -137,7 +139,7 @@ impl<'a> Executor<'a> {
         self.charged(plan, self.run_with(plan, given, Begin::Anywhere, self.log))
     }
 
-    /// The same, or none if the program has ended before the runtime began.
+    /// Runs the program under a plan like `run`, but returns `None` if the program has ended before the runtime started.
     pub fn try_run(self, plan: &Plan) -> Result<Option<Run>, RunError> {
         match self.run(plan) {
             Err(RunError::NoRuntime(_)) => Ok(None),
@@ -150,7 +152,8 @@ impl<'a> Executor<'a> {
         self.charged(plan, self.run_with(plan, self.given(plan), Begin::Fresh, self.log))
     }
 
-    /// Runs the program without a plan. If random numbers or the time were chosen for it, a run under `fifo` stands for that.
+    /// Runs the program natively, without a plan. If its input fixes random numbers or the time, a run under the default schedule is made
+    /// instead.
     pub fn run_natively(self) -> Result<Run, RunError> {
         let _turn = self.shared_files.take_turn();
         let plan = self.given(&Plan::new(Mode::Schedule, Policy::Fifo));

@@ -1,4 +1,4 @@
-//! What the stages of a suite share.
+//! The resources that the tests of a suite share: fork servers, checkpoints and the scratch directory.
 
 use super::checkpoints::Checkpoints;
 use crate::run::isolation::Isolation;
@@ -15,22 +15,23 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// A working directory, and the directories that are to have overlays.
 type Wanted = (PathBuf, Vec<PathBuf>);
 
-/// The launcher, its arguments, environment and directory, and the isolation of its runs.
+/// Identifies a pytest command: its launcher, arguments, environment and directory, and the isolation of its runs.
 type PytestCommand = (PathBuf, Vec<OsString>, Vec<(OsString, OsString)>, PathBuf, Isolation);
-/// The checkpoints after collection, and the numbers of the modules in them.
+/// The checkpoints taken after pytest has collected its tests, and the numbered modules that are loaded in them.
 type PytestState = (Arc<Checkpoints>, Arc<Mutex<Vec<Module>>>);
 
-/// Owns what stages can share. A suite makes one and passes it to each of its stages, whose runs are then forked from
-/// servers from the first on. It changes the cost of runs, and nothing else.
+/// Owns the resources that the tests of a suite can share. A suite makes one and passes it to the stage of each test, so that even a test's
+/// first run is forked from a server. It changes the cost of runs, and nothing else.
 #[derive(Debug, Default)]
 pub struct Host {
-    /// What the tests of each pytest command share. Before `servers`, to which its checkpoints belong.
+    /// The state that the tests of each pytest command share. Declared before `servers`, so that its checkpoints are dropped before their
+    /// servers.
     pytest: Mutex<Vec<(PytestCommand, PytestState)>>,
-    /// Before `scratch`, so that no server outlives its directory.
+    /// The idle fork servers. Declared before `scratch`, so that no server outlives its directory.
     pub(super) servers: Pool,
     scratch: Mutex<Option<Arc<Scratch>>>,
     probes: Mutex<BTreeMap<Wanted, Result<Isolation, String>>>,
-    /// Executables that did not start as servers.
+    /// The executables that failed to start as fork servers.
     pub(super) unserved: Executables,
     /// Executables that may use their arguments before `main`.
     pub(super) unshared: Executables,
@@ -51,12 +52,12 @@ impl Executables {
 }
 
 impl Host {
-    /// The fork servers that were started so far.
+    /// The number of fork servers that were started so far.
     pub fn servers_started(&self) -> u64 {
         self.servers.started()
     }
 
-    /// What this pytest test shares with the others of its command.
+    /// The checkpoints and modules that this pytest test shares with the other tests of its command.
     pub(super) fn of_pytest(&self, test: &Program, isolation: &Isolation) -> PytestState {
         let arguments = test.shared_args().to_vec();
         let command = (

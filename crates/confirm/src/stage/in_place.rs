@@ -1,4 +1,4 @@
-//! Runs that a [worker](crate::run::worker) makes in place. Whether a run is made so changes only its cost.
+//! Runs "in place": a [worker](crate::run::worker) makes them one after another in one reused process. This changes only the cost of a run.
 
 mod checking;
 mod from_start;
@@ -22,11 +22,12 @@ use std::process::ExitStatus;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-/// A stage makes runs in place while at most one in this many is abandoned, and keeps workers while at most as many spend theirs.
+/// Runs are made in place (in a reused worker process) while at most 1/N of them are abandoned. Workers are reused while at most 1/N of the
+/// runs end their worker.
 const RUNS_PER_LOSS: u64 = 8;
 
 impl Stage {
-    /// Runs that were made in place.
+    /// The number of runs that were made in place, that is, in a reused worker process.
     pub fn made_in_place(&self) -> u64 {
         self.serving.in_place.made.load(Relaxed)
     }
@@ -49,7 +50,7 @@ impl Stage {
             && so_far.abandoned.load(Relaxed) <= so_far.made.load(Relaxed) / RUNS_PER_LOSS
     }
 
-    /// Makes the run in place. Returns none if it is to be made in another way.
+    /// Makes the run in place, in a reused worker process. Returns `None` if the run must be made in another way.
     pub(super) fn by_worker(&self, plan: &Plan, begin: Begin) -> Result<Option<Run>, RunError> {
         let lacks_snapshot = begin == Begin::Anywhere && self.serving.in_place.lacks_snapshot.load(Relaxed);
         let is_pytest = self.program.python_test().is_some();
@@ -78,7 +79,7 @@ impl Stage {
             .transpose()
     }
 
-    /// Starts a worker of a server, or of its checkpoint, with the strings of this command.
+    /// Starts a worker process from a fork server or its checkpoint. `command` holds the arguments and the environment.
     pub(super) fn new_worker(&self, server: &Server, place: &Prepared, command: &[u8]) -> io::Result<Worker> {
         let so_far = &self.serving.in_place;
         let makes_one_run = so_far.spent.load(Relaxed) > 1 + so_far.made.load(Relaxed) / RUNS_PER_LOSS;
@@ -98,7 +99,7 @@ impl Stage {
         }
     }
 
-    /// Asks a worker for a run that begins with a snapshot of these keys.
+    /// Asks a worker process for a run that begins from a snapshot with one of these keys.
     pub(super) fn ask_worker(&self, worker: &mut Worker, plan: &Plan, keys: Keys) -> io::Result<()> {
         let encoded = match unusual_stack() {
             None => plan.encode(),
@@ -114,7 +115,7 @@ impl Stage {
         worker.ask(&encoded, keys, *SETTING == Setting::Check)
     }
 
-    /// A request has not reached a worker.
+    /// Counts a request that did not reach a worker process as abandoned, and returns an attempt without a run.
     pub(super) fn failed_attempt(&self) -> Attempt {
         self.serving.in_place.abandoned.fetch_add(1, Relaxed);
         Attempt {

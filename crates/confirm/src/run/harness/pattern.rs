@@ -36,12 +36,12 @@ impl PartialEq for Pattern {
 impl Eq for Pattern {}
 
 impl Pattern {
-    /// As the user wrote it.
+    /// The regular expression as the user wrote it.
     pub fn source(&self) -> &str {
         &self.source
     }
 
-    /// Whether it matches one of the [`texts`].
+    /// Whether the pattern matches `text`, which is one of the results of [`texts`].
     pub(super) fn is_match(&self, text: &str) -> bool {
         // A plain search is far faster in a long output.
         if self.source.is_ascii() && !self.source.contains(|c| "^$.[()|*+?\\".contains(c)) {
@@ -72,7 +72,7 @@ pub(super) fn texts(printed: Printed<'_>) -> Vec<String> {
     texts
 }
 
-/// The same expression in the syntax of `regex-lite`; none if it is invalid.
+/// Translates a CMake regular expression to the syntax of `regex-lite`. Returns `None` if it is invalid.
 fn translated(mut source: &[u8]) -> Option<String> {
     let mut regex = String::from("(?s)");
     let mut has_operand = false;
@@ -89,7 +89,7 @@ fn translated(mut source: &[u8]) -> Option<String> {
     Some(regex)
 }
 
-/// Translates the brackets whose contents begin `source`, and consumes them.
+/// Translates the character class that `source` starts with, after its opening bracket, and advances `source` past it.
 fn class(source: &mut &[u8]) -> Option<String> {
     let is_negated = source.first() == Some(&b'^');
     let rest = &source[usize::from(is_negated)..];

@@ -3,7 +3,7 @@
 use super::{Judgement, Printed, Rejection};
 use serde::{Deserialize, Serialize};
 
-/// How strictly the protocol is read.
+/// How strictly a test's output in the Test Anything Protocol (TAP) is read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Tap {
@@ -11,24 +11,24 @@ pub struct Tap {
     pub any_order: bool,
 }
 
-/// Why an output is no valid and finished test run.
+/// Why a test's output is not a valid and complete TAP stream.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The test gave up.
+    /// The test aborted with `Bail out!`.
     #[error("the test prints `Bail out!`")]
     BailOut,
-    /// The results are not as many as planned.
+    /// The number of results differs from the number in the TAP plan.
     #[error("the test prints {printed} TAP results, but its plan has {planned}")]
     Count {
-        /// The number in the plan.
+        /// The number of results that the TAP plan announces.
         planned: usize,
-        /// The number of results.
+        /// The number of results that the test printed.
         printed: usize,
     },
-    /// The plan is not the only one, or comes neither first nor last.
+    /// There is a second TAP plan, or the plan comes neither first nor last.
     #[error("the test prints a second TAP plan, or one between its results")]
     MisplacedPlan,
-    /// The results have wrong numbers.
+    /// The results are not numbered from 1 without gaps or repetitions.
     #[error("the test does not number its TAP results from 1 without gaps or repetitions")]
     Numbering,
 }
@@ -76,7 +76,7 @@ impl Tap {
     }
 }
 
-/// The first line of an output that every TAP harness takes for a failure, if the output has a plan.
+/// The first line of the output that every TAP harness treats as a failure, provided that the output has a TAP plan.
 pub(super) fn failed_point(printed: Printed<'_>) -> Option<String> {
     let output = String::from_utf8_lossy(printed.stdout);
     output

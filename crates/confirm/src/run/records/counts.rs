@@ -6,12 +6,12 @@ use deadheat_wire::residue::Residue;
 use deadheat_wire::usage::Use;
 
 impl Records {
-    /// What the run is charged.
+    /// The cost of the run, which is charged to the budget. `detects` says whether the run had race detection.
     pub fn cost(&self, detects: bool) -> deadheat_model::cost::Cost {
         self.counts().discounting(self.repeated_steps).cost(detects)
     }
 
-    /// What all processes of a run did.
+    /// The counts of threads, steps, switches and other work, summed over all processes of the run.
     pub fn counts(&self) -> Counts {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
@@ -50,7 +50,7 @@ impl Records {
     }
 }
 
-/// Whether it is a file in which a process sees its kernel threads.
+/// Whether `used` is a file in `/proc` in which a process can see its kernel threads.
 fn shows_threads(used: &Use) -> bool {
     let Use::File(_, path) = used else { return false };
     let mut parts = path

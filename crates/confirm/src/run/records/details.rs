@@ -1,30 +1,30 @@
-//! The values, locks and tasks of a process's steps.
+//! The accessed values, held locks and async tasks of the steps in a process's trace.
 
 use deadheat_wire::details::StepDetail;
 use deadheat_wire::record::{Held, Memory};
 use std::collections::BTreeMap;
 
-/// What is known about one step.
+/// The recorded details of one step of a trace.
 #[derive(Clone, Debug, Default)]
 pub struct StepFacts {
-    /// The accessed scalar before the access.
+    /// The value of the accessed scalar before the access.
     pub before: Option<u64>,
-    /// The scalar after a write.
+    /// The value of the accessed scalar after a write.
     pub after: Option<u64>,
-    /// The locks that its thread holds.
+    /// The locks that the step's thread holds.
     pub locks: Vec<Held>,
-    /// The start of its task's heap block.
+    /// The start address of the heap block of the async task that made the step.
     pub task: Option<u64>,
-    /// A signal has ended its wait, and the call has failed with `EINTR`.
+    /// Whether a signal has interrupted the step's wait, so that the call failed with `EINTR`.
     pub is_interrupted: bool,
 }
 
-/// What is known about all steps.
+/// The recorded details of all steps of a process's trace.
 #[derive(Clone, Debug, Default)]
 pub struct StepDetails {
-    /// By the index of the step.
+    /// The details of each step, by the index of the step.
     pub steps: BTreeMap<usize, StepFacts>,
-    /// The heap blocks of tasks, in order of their first steps.
+    /// The heap blocks of async tasks, in the order of the tasks' first steps.
     pub tasks: Vec<Memory>,
 }
 

@@ -1,7 +1,7 @@
 //! What the uninstrumented child processes of a run may have done to files that runs share.
 //!
-//! The runtime is not in those processes. So the files that their command lines name are examined after the run, from
-//! outside its isolation. Any other file that they change shows only in that later runs differ from the first.
+//! Those processes do not contain the runtime. So the files that their command lines name are examined after the run, from outside its
+//! isolation. A change to any other file is only noticed if later runs differ from the first.
 
 use super::{Records, launches};
 use deadheat_wire::record::Launch;
@@ -9,21 +9,23 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// The children without control of one run, and what else a later run is compared in.
+/// A run's uninstrumented child processes and its number of threads, used to detect state that leaks between runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Helpers {
-    /// The program of each.
+    /// The program that each uninstrumented child process ran.
     pub programs: Vec<String>,
-    /// The first shared file that their command lines name and that has changed since they started.
+    /// The first file that is shared between runs, is named in a child's command line, and has changed since that child started.
     pub changed: Option<String>,
-    /// Whether one of those files is new, so that later runs start from other files than this one did.
+    /// Whether a shared file that a child's command line names was created, so that later runs start with different files than this one
+    /// did.
     pub created: bool,
-    /// The threads that the run started.
+    /// The number of threads that the run started.
     pub threads: usize,
 }
 
 impl Helpers {
-    /// `directory` is the real working directory, and `scratch` holds the files that belong to single runs.
+    /// Examines the uninstrumented child processes of a run. `directory` is the real working directory, and `scratch` holds the files that
+    /// are private to single runs.
     pub(crate) fn of(records: &Records, directory: &Path, scratch: &Path) -> Helpers {
         let mut helpers = Helpers {
             programs: records.helpers.iter().map(|launch| launch.program.clone()).collect(),
@@ -52,7 +54,8 @@ fn is_shared(path: &Path, scratch: &Path) -> bool {
     !path.starts_with(scratch) && !path.starts_with("/proc") && !path.starts_with("/sys")
 }
 
-/// Whether the file was changed, and whether it was created. A directory such as `/tmp` changes all the time.
+/// Whether a file was changed since the launch, and whether it was created since then. Directories never count as changed, because one such
+/// as `/tmp` changes all the time.
 fn changes_since(launch: &Launch, path: &Path) -> (bool, bool) {
     let Ok(metadata) = path.metadata() else {
         return (false, false);

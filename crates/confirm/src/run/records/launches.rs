@@ -1,6 +1,7 @@
 //! The programs that a run started, and which of them hid a part of the run.
 //!
-//! Most programs without control are helpers, such as the `ls` of `system("ls")`. One hides a part of the run if it:
+//! Most programs that run outside the scheduler's control are helpers, such as the `ls` of `system("ls")`. One hides a part of the run if
+//! it:
 //! - replaces the program's own process, or a process that has started threads;
 //! - is instrumented, and lost the plan with its environment;
 //! - can start threads, and the controlled part of the run started none. That part is then only a launcher.
@@ -10,7 +11,7 @@ use crate::run::program::imports;
 use deadheat_wire::record::Launch;
 use std::path::{Path, PathBuf};
 
-/// The beginnings of the symbols by which a program starts threads: those of C, C++ and OpenMP.
+/// The prefixes of the symbols by which a C, C++ or OpenMP program starts threads.
 const THREAD_STARTS: [&str; 5] = [
     "pthread_create",
     "thrd_create",
@@ -35,10 +36,10 @@ pub(super) fn words(launch: &Launch) -> impl Iterator<Item = &str> {
     parts.filter(|word| !word.is_empty())
 }
 
-/// The launches of a run while its records are read.
+/// Tracks the programs that a run has launched, while the run's records are read.
 #[derive(Default)]
 pub(super) struct Launches {
-    /// Each with the id of the process that runs the new program.
+    /// The launches that have not come under the scheduler's control so far, each with the id of the process that runs the new program.
     open: Vec<(u32, Of<Launch>)>,
     /// The ids of the processes in which a controlled program began.
     controlled: Vec<u32>,
@@ -56,7 +57,8 @@ impl Launches {
         self.open.retain(|(process, _)| *process != id);
     }
 
-    /// A controlled program begins in this process. A wrapper such as `env` may have run in it before.
+    /// Notes that a program under the scheduler's control begins in this process. A wrapper such as `env` may have run in the process
+    /// before.
     pub(super) fn began(&mut self, id: u32) {
         self.controlled.push(id);
         self.exec_failed(id);

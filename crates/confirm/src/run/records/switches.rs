@@ -1,14 +1,14 @@
-//! The switches of a run. A long run has millions, and only a run that shows a finding needs them as a list.
+//! The thread switches of a run. A long run has millions, and only a run that shows a finding needs them as a list.
 
 use deadheat_wire::plan::{ProcessName, Switch};
 use std::ops::Deref;
 use std::sync::OnceLock;
 
-/// The switches of all processes, each process in turn. They stay encoded, in a quarter of the room, until they are used
-/// as a slice.
+/// The thread switches of all processes of a run, one process after the other. They stay encoded, in a quarter of the memory, until they
+/// are used as a slice.
 #[derive(Clone, Debug, Default)]
 pub struct Switches {
-    /// Sorted by process, and within a process by time.
+    /// The encoded switches, sorted by process, and within a process by time.
     chunks: Vec<(ProcessName, Box<[u8]>)>,
     count: usize,
     list: OnceLock<Vec<Switch>>,
@@ -32,7 +32,7 @@ impl Switches {
         self.count
     }
 
-    /// The switches one by one, without keeping them.
+    /// Decodes the switches one by one, without caching the decoded list.
     pub fn decoded(&self) -> impl Iterator<Item = Switch> {
         let decode = |(_, bytes): &(_, Box<[u8]>)| postcard::from_bytes::<Vec<Switch>>(bytes).unwrap_or_default();
         self.chunks.iter().flat_map(decode)

@@ -1,4 +1,5 @@
-//! Repeats a sample of the runs in place in fresh processes. A bad reset could hide a bug, which no repetition of a finding would show.
+//! Checks a sample of the runs in place (in a reused worker process) by repeating them in fresh processes. A faulty reset of the worker
+//! could hide a bug, which repeating only the findings would never reveal.
 
 use super::state::{Experience, SETTING, Setting};
 use crate::run::program::Program;
@@ -6,21 +7,22 @@ use crate::run::{End, Run, RunError};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// The first run in place that is repeated, and the distance of later ones.
+/// The number of the first run in a reused process that is repeated in a fresh one. After that, one in every `INTERVAL` runs is repeated.
 const FIRST: u64 = 16;
 const INTERVAL: u64 = 200;
-/// The distance in the checking mode, which also repeats all of the first runs. It shares no factor with the cycles of the searches.
+/// In the checking mode, one in this many runs is repeated in a fresh process, besides all of the first runs. The number shares no factor
+/// with the cycles of the searches.
 const CHECKED_INTERVAL: u64 = 11;
-/// So many further fresh processes must agree before a difference counts, and it must recur in one of as many further runs in place.
+/// A difference counts only if this many further fresh processes agree, and it recurs in one of as many further runs in a reused process.
 const CONFIRMATIONS: usize = 4;
-/// Kernel threads would take too long for a run with more switches.
+/// A run with more thread switches than this is not repeated in a fresh process, because kernel threads would take too long.
 const MAX_SWITCHES: u64 = 100_000;
 
 static RUNS: AtomicU64 = AtomicU64::new(0);
 static ISOLATED: AtomicU64 = AtomicU64::new(0);
 static DIFFERENCE: OnceLock<Difference> = OnceLock::new();
 
-/// How a run in place has differed from the same run in a fresh process.
+/// How a run in a reused worker process has differed from the same run in a fresh process.
 #[derive(Debug)]
 pub struct Difference {
     /// The program's name and arguments.
@@ -29,18 +31,19 @@ pub struct Difference {
     pub part: &'static str,
 }
 
-/// The first difference that was found. No run is made in place after it, and the caller must repeat the work that it has had done so far.
+/// The first confirmed difference between a run in a reused process and in a fresh one. Once there is one, no process is reused, and the
+/// caller must repeat the work done so far.
 pub fn difference() -> Option<&'static Difference> {
     DIFFERENCE.get()
 }
 
-/// Takes the number of runs that have differed since the last call, although further runs in place agreed with a fresh process.
+/// Returns and resets the number of runs in a reused process that differed from a fresh process, where the difference did not recur.
 pub fn take_isolated_differences() -> u64 {
     ISOLATED.swap(0, Relaxed)
 }
 
-/// Returns a run that was made in place, or its repetition if that differs. Repetitions are neither counted nor charged.
-/// The first run of a stage that fails is always repeated.
+/// Checks a sample of the runs that were made in a reused process. Returns `run`, or its repetition in a fresh process if that differs.
+/// Repetitions are neither counted nor charged. A program's first failing run is always repeated.
 pub(super) fn checked(
     run: Run,
     program: &Program,
