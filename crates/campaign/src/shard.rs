@@ -14,20 +14,20 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// The most shards of one job.
+/// The maximum number of shards of one job.
 pub const MAX_SHARDS: u32 = 10_000;
 
 /// One of several shards, written `I/N`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Shard {
-    /// Its number, from 1.
+    /// The shard's number, counted from 1.
     pub index: u32,
     /// The number of shards.
     pub count: u32,
 }
 
 impl Shard {
-    /// The first seed of its range. The first shard has the seeds of a hunt without shards.
+    /// The first random seed of this shard's range, given the job's `first` seed. Shard 1 has the seeds of a hunt without shards.
     pub fn seed(self, first: u64) -> u64 {
         first.wrapping_add(u64::from(self.index - 1) << 40)
     }

@@ -1,4 +1,4 @@
-//! Where a session gets the programs and inputs to hunt in.
+//! The interface through which a session gets the programs and inputs to test.
 
 use crate::options::HuntError;
 use deadheat_confirm::Program;
@@ -13,50 +13,50 @@ pub trait Source {
     /// The next thing for the session to do; none at the end. Returns soon after the budget is over.
     fn next(&mut self) -> Result<Option<Item>, HuntError>;
 
-    /// Receives the findings of the hunt with the last input.
+    /// Receives the findings of the hunt that used the input yielded last.
     fn hunted(&mut self, _findings: &[Finding]) {}
 
-    /// Called once, also if the session ends before the source does.
+    /// Returns a summary of what the source did. Called once, even if the session ends before the source is exhausted.
     fn finish(&mut self) -> Result<Summary, HuntError>;
 
-    /// Why the session ended, if the budget or an interrupt ended it with this many inputs left.
+    /// The stop reason to report if the budget or an interrupt ended the session with `left` inputs untested.
     fn stopped(&self, left: u32, interrupted: bool) -> Stop;
 }
 
-/// What a source yields.
+/// An item that a source of inputs gives to the session.
 #[derive(Debug)]
 pub enum Item {
-    /// An input to hunt with.
+    /// An input to test in a hunt.
     Hunt(Box<Task>),
     /// Findings that the source proved itself.
     Proven(Vec<Finding>),
 }
 
-/// One program with one input.
+/// The request for one hunt: a program, its input, and the limits of that hunt.
 #[derive(Debug)]
 pub struct Task {
-    /// What is run.
+    /// The program to run, with its input.
     pub program: Program,
     /// How findings name the input; none for the user's own command line.
     pub input: Option<ChosenInput>,
-    /// The hunt gets one of this many equal shares of the remaining budget.
+    /// The hunt gets 1/N of the remaining budget, where N is this number.
     pub shares: u32,
-    /// Detect in these functions only.
+    /// If set, races are detected only in these functions.
     pub functions: Option<Arc<[SiteId]>>,
-    /// Maximum random schedules, unless the user gave a number.
+    /// The maximum number of random schedules, unless the user gave a number.
     pub walks: Option<u32>,
-    /// Static warnings to try, in place of all of the session's.
+    /// If set, the static warnings that the hunt tries to prove, instead of all warnings of the session.
     pub warnings: Option<Arc<[Finding]>>,
     /// Whether later inputs may skip the work that this hunt did, and not only what it proved.
     pub shares_work: bool,
     /// Whether this hunt searches in full, skipping only what earlier inputs proved.
     pub searches_in_full: bool,
-    /// See [`crate::options::Options::may_fail`].
+    /// The program may fail with this input, so the hunt needs no passing run to be complete. Sets [`crate::options::Options::may_fail`].
     pub may_fail: bool,
 }
 
 impl Task {
-    /// A hunt with all of the remaining budget and the session's options.
+    /// Creates a task that uses all of the remaining budget and the session's options.
     pub fn new(program: Program) -> Task {
         Task {
             program,
@@ -72,21 +72,21 @@ impl Task {
     }
 }
 
-/// What a source did beside yielding inputs.
+/// What a source of inputs did besides yielding them.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// Inputs that it listed or explored.
+    /// The number of inputs that the source listed or explored.
     pub known: u32,
-    /// Inputs that it would still have yielded.
+    /// The number of inputs that the source would still have yielded.
     pub left: u32,
-    /// Runs that it made.
+    /// The number of runs that the source made itself.
     pub runs: u64,
-    /// Findings that it proved and has not yielded.
+    /// Findings that the source proved itself and has not yielded.
     pub findings: Vec<Finding>,
-    /// They come before those of the hunts.
+    /// The source's notices, which the report lists before those of the hunts.
     pub notices: Vec<Notice>,
     /// Other reasons why the session is incomplete.
     pub remaining: Vec<Remaining>,
-    /// The figures of an exploration.
+    /// The statistics of the exploration of inputs, if the source made one.
     pub exploration: Option<Exploration>,
 }

@@ -1,4 +1,4 @@
-//! Many inputs of one program: lists and test suites, measured and selected.
+//! Tests a program with many inputs: reads input lists and test suites, measures the inputs, and selects among them.
 
 pub mod discovery;
 pub mod guided;

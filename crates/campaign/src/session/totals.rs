@@ -15,15 +15,15 @@ use std::path::PathBuf;
 pub(super) struct Totals {
     /// Whether the command gives a verdict. `detect`, `confirm` and `explore` do not.
     has_verdict: bool,
-    /// By fingerprint.
+    /// The merged findings of all hunts, by fingerprint.
     pub findings: BTreeMap<String, Finding>,
     pub stats: Stats,
     pub notices: Vec<Notice>,
     pub trouble: Option<Trouble>,
     pub store: Option<PathBuf>,
-    /// Whether `store` could be written at some time.
+    /// Whether the session's store was writable at some time.
     was_writable: bool,
-    /// The numbers of the labels that the session has given.
+    /// The numbers of the finding ids (`F1`, `F2` and so on) that the session has assigned.
     pub new_labels: std::collections::BTreeSet<i64>,
 }
 
@@ -35,7 +35,7 @@ impl Totals {
         }
     }
 
-    /// Notes the store that a part of the session could write. If the disk fills, earlier findings are still in it.
+    /// Records the store that a part of the session could write. It is kept if later writes fail, since it still has the earlier findings.
     pub fn note_store(&mut self, written: Option<PathBuf>) {
         self.was_writable |= written.is_some();
         self.store = written.or(self.store.take().filter(|_| self.was_writable));
@@ -82,7 +82,7 @@ impl Totals {
         }
     }
 
-    /// Records a reason why the session is incomplete. A failure counts also where there is no verdict.
+    /// Records a reason why the session is incomplete. A command that gives no verdict records only unproven failures.
     pub fn leave(&mut self, reason: Remaining) {
         if self.has_verdict || reason.is_unproven_failure() {
             self.stats.leave(reason);
@@ -97,7 +97,7 @@ impl Totals {
     }
 }
 
-/// Records for later inputs what a hunt proved and, if they share its work, what it tried.
+/// Records in `earlier` what a hunt proved and, with `shares_work`, what it tried, so that hunts with later inputs can skip that.
 pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
     earlier.sites = hunt.handed_on.sites.clone();
     let proven = hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected);

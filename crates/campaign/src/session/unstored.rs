@@ -12,16 +12,16 @@ use deadheat_report::{Finding, Notice};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::ffi::OsStrExt;
 
-/// The unstored findings of a session.
+/// Tracks the findings of a session that could not be written to the store.
 #[derive(Debug, Default)]
 pub(super) struct Unstored {
     pub exist: bool,
-    /// The replay command of each token.
+    /// The shell command that replays each unstored finding, by its replay token.
     commands: HashMap<String, String>,
 }
 
 impl Unstored {
-    /// Notes which findings of a hunt are not in the store, and returns their ids. `input` is the hunt's.
+    /// Records which findings of a hunt are missing from the store, and returns their ids. `input` is the input that the hunt used.
     pub fn take_in(&mut self, hunt: &Hunt, store: Option<&Store>, input: &Input) -> Vec<String> {
         let is_stored = |finding: &&Finding| {
             let stored = store.map(|store| store.finding(&finding.fingerprint, input.program, hunt.handed_on.input));
@@ -69,7 +69,7 @@ impl Unstored {
     }
 }
 
-/// The shell command that replays a token with this input. Only the name of a file with its standard input is unknown.
+/// The shell command that replays a token with this input. If the input has standard input, the command has the placeholder `FILE` for it.
 pub(super) fn command(token: &str, input: &Input) -> String {
     let mut words: Vec<Vec<u8>> = Vec::new();
     if std::env::current_dir().is_ok_and(|here| here.as_os_str().as_bytes() != input.directory) {

@@ -14,64 +14,64 @@ use std::collections::BTreeSet;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// The start of [`Job::split`] for a launched test.
+/// The prefix of [`Job::split`] for a single test that an external test harness has launched.
 const LAUNCHED: &str = "launched ";
 
 /// A file's name and a hash of its version. Checkouts may lie at different paths, so the directory is left out.
 pub type Build = (String, String);
 
-/// A job that is not split yet.
+/// A job (tests, inputs, seeds or files to scan) before it is split into shards.
 #[derive(Clone, Debug)]
 pub struct Whole {
-    /// What is split.
+    /// The kind of work that is split: tests, inputs, seeds or files.
     pub work: Work,
-    /// The units, in the order of a run without shards.
+    /// The units of work, in the order of a run without shards.
     pub units: Vec<Unit>,
     /// The files that are run or scanned.
     pub builds: BTreeSet<Build>,
-    /// What else all shards must agree in.
+    /// Further settings that must be equal in all shards, as text that goes into the job's hash.
     settings: String,
 }
 
 /// What the shards of one job have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
-    /// What is split.
+    /// The kind of work that is split: tests, inputs, seeds or files.
     pub work: Work,
     /// The number of shards.
     pub count: u32,
     /// The files that are run or scanned.
     pub builds: BTreeSet<Build>,
-    /// Hash of all units and their shards.
+    /// A hash of all units of work and the shard that each is assigned to.
     pub split: String,
 }
 
 /// The part of a job that one shard does.
 #[derive(Clone, Debug)]
 pub struct Part {
-    /// The shard.
+    /// The shard that does this part.
     pub shard: Shard,
-    /// The job.
+    /// The job that this part belongs to.
     pub job: Job,
-    /// Its units, with their positions among all, ascending.
+    /// The shard's units of work, each with its position in the whole job, in ascending order.
     pub units: Vec<(usize, Unit)>,
-    /// The number of all units.
+    /// The number of units of work in the whole job.
     pub all: usize,
 }
 
 impl Whole {
-    /// The selected tests of a suite.
+    /// Creates a job whose units of work are the selected tests of a suite.
     pub fn of_tests(tests: &[&Test]) -> Whole {
         let programs = tests.iter().map(|test| &test.program);
         Whole::of_programs(Work::Tests, tests.iter().map(|test| test.name.clone()), programs)
     }
 
-    /// A list of inputs.
+    /// Creates a job whose units of work are these inputs.
     pub fn of_inputs(inputs: &[Program]) -> Whole {
         Whole::of_programs(Work::Inputs, inputs.iter().map(input_name), inputs)
     }
 
-    /// One hunt, whose seeds begin with this one.
+    /// Creates a job for a single hunt, whose random seeds are divided among the shards, starting from `seed`.
     pub fn of_seeds(program: &Program, seed: u64) -> Whole {
         Whole {
             settings: format!("{} {seed}", input_name(program)),
@@ -79,7 +79,7 @@ impl Whole {
         }
     }
 
-    /// The files of a scan. Every shard reads those of the `core`, and a slice of the `others`.
+    /// Creates a job for a static scan. Every shard reads the files in `core`, and a slice of the `others`.
     pub fn of_files(core: &[PathBuf], others: &[PathBuf]) -> Whole {
         let here = std::env::current_dir().unwrap_or_default();
         let name = |path: &Path| path.strip_prefix(&here).unwrap_or(path).to_string_lossy().into_owned();
@@ -116,7 +116,7 @@ impl Whole {
         }
     }
 
-    /// One shard's part.
+    /// Computes the part of the job that `shard` does, balanced by the `times` of an earlier run.
     pub fn part(&self, shard: Shard, times: &Times) -> Part {
         let split = match self.work {
             Work::Files => split::by_directory,
@@ -146,26 +146,26 @@ impl Whole {
 }
 
 impl Job {
-    /// Whether it is one test that a harness has launched. Any number of such jobs can be merged.
+    /// Whether this job is a single test that an external harness has launched. Any number of such jobs can be merged.
     pub fn is_launched(&self) -> bool {
         self.split.starts_with(LAUNCHED)
     }
 }
 
 impl Part {
-    /// All tests of the launched command with this name.
+    /// Creates a one-shard job with all tests of the command `name`, which an external harness has launched.
     pub fn launched(name: &str, tests: &[&Test]) -> Part {
         let mut part = Whole::of_tests(tests).part(Shard { index: 1, count: 1 }, &Times::default());
         part.job.split = format!("{LAUNCHED}{name}");
         part
     }
 
-    /// Whether the unit at this position is the shard's.
+    /// Whether the unit of work at this position in the whole job belongs to this shard.
     pub fn has(&self, position: usize) -> bool {
         self.units.binary_search_by_key(&position, |unit| unit.0).is_ok()
     }
 
-    /// The shard's items, of a list with one item for each unit.
+    /// Keeps this shard's items from `all`, which has one item for each unit of work in the whole job.
     pub fn select<T>(&self, all: Vec<T>) -> Vec<T> {
         let own = all.into_iter().enumerate().filter(|(position, _)| self.has(*position));
         own.map(|(_, item)| item).collect()

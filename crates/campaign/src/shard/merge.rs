@@ -37,13 +37,13 @@ pub enum MergeError {
 /// The result of a merge.
 #[derive(Debug)]
 pub struct Merged {
-    /// What the shards split.
+    /// The kind of work that was split among the shards.
     pub work: Work,
     /// The report of the whole job.
     pub hunt: Hunt,
 }
 
-/// Merges stores, or directories of stores, into `out`. The shards that `out` has count only if it is named too.
+/// Merges stores, or directories of stores, into `out`. Shards that are already in `out` count only if `stores` names it too.
 pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
     let (job, attempts, notices) = attempts::find(stores)?;
     let merged = Store::open(out)?;
@@ -79,7 +79,8 @@ pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
     Ok(result)
 }
 
-/// The merged results, after the earlier ones of other tests. Without its result, a stored hunt would count as incomplete.
+/// Appends the `merged` test results to the `earlier` results of other tests. Without its test's result, a stored hunt would count as
+/// incomplete.
 fn with_earlier(mut earlier: Vec<StoredTest>, merged: Vec<StoredTest>) -> Vec<StoredTest> {
     let keys: HashSet<_> = merged.iter().map(StoredTest::key).collect();
     earlier.retain(|old| !keys.contains(&old.key()));
@@ -87,7 +88,7 @@ fn with_earlier(mut earlier: Vec<StoredTest>, merged: Vec<StoredTest>) -> Vec<St
     earlier
 }
 
-/// Makes the records of these attempts the only ones of a store.
+/// Copies the shard records of the undamaged `attempts` into a store, and removes all its other shard records.
 fn keep_records(store: &Path, attempts: &[&Attempt]) -> std::io::Result<()> {
     let mut kept = BTreeSet::new();
     for attempt in attempts.iter().filter(|attempt| attempt.is_sound) {
@@ -98,12 +99,12 @@ fn keep_records(store: &Path, attempts: &[&Attempt]) -> std::io::Result<()> {
     others.try_for_each(std::fs::remove_file)
 }
 
-/// Whether a store has shards of a scan.
+/// Whether a store has shard records of a static scan.
 pub fn has_scan(store: &Path) -> bool {
     record::headers(store).any(|header| header.job.work == Work::Files)
 }
 
-/// The report of the scan whose shards a store has, if it has any.
+/// The merged report of the static scan whose shard records are in `store`. None if it has no such records.
 pub fn stored_scan(store: &Path) -> Result<Option<Report>, MergeError> {
     if !has_scan(store) {
         return Ok(None);
@@ -124,7 +125,7 @@ pub fn note_missing_shards(store: &Path, report: &mut Report) {
     note_missing(shards.first().map_or(0, |shard| shard.count), &present, report);
 }
 
-/// Returns the number of missing shards.
+/// Marks `report` as incomplete if any of the `count` shards is not `present`. Returns the number of missing shards.
 fn note_missing(count: u32, present: &BTreeSet<u32>, report: &mut Report) -> usize {
     let shards: Vec<u32> = (1..=count).filter(|index| !present.contains(index)).collect();
     let missing = shards.len();

@@ -1,4 +1,4 @@
-//! What a finished shard leaves in its store: `shards/I-of-N-HASH.json.gz`.
+//! The record file that a finished shard leaves in its store: `shards/I-of-N-HASH.json.gz`.
 //!
 //! The file has two lines of JSON, a [`Header`] and a [`Body`]. It is renamed into place after all else is stored, and
 //! gzip's checksum shows any damage. A store can hold several records; a merged store has those of all its shards.
@@ -22,32 +22,32 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
-/// The directory of the records in a store.
+/// The subdirectory of a store that holds the shard records.
 pub const DIRECTORY: &str = "shards";
 const SUFFIX: &str = ".json.gz";
-/// The version of this format. Fields may be added without raising it.
+/// The version of the shard record format. Fields may be added without raising it.
 const VERSION: u32 = 1;
-/// The most bytes of an unpacked header, and of a whole record.
+/// The maximum size in bytes of a decompressed record header. `LIMIT` is the maximum for a whole record.
 const HEADER_LIMIT: u64 = 64 << 20;
 const LIMIT: u64 = 4 << 30;
 
-/// Which shard a record is of, and how it ended.
+/// The first line of a shard record: which shard wrote it, and how that shard ended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Header {
     version: u32,
-    /// The shard.
+    /// The shard that wrote the record.
     pub shard: Shard,
-    /// Its job.
+    /// The job that the shard belongs to.
     pub job: Job,
-    /// Whether a signal ended it early.
+    /// Whether a signal ended the shard early.
     pub interrupted: bool,
-    /// Whether its search is complete.
+    /// Whether the shard's search is complete.
     pub complete: bool,
-    /// What kept it from doing its job.
+    /// The error that kept the shard from doing its work, if any.
     pub error: Option<String>,
-    /// The strongest verdict of its findings.
+    /// The strongest verdict among the shard's findings.
     pub verdict: Option<Verdict>,
-    /// The seconds of a scan, spread over its files.
+    /// The duration of a static scan, divided among the shard's files in proportion to their weights.
     pub times: Times,
 }
 
@@ -57,15 +57,15 @@ pub(super) struct Body<'a> {
     pub report: Cow<'a, Report>,
     /// The notices of the report that are true of the job only if every shard has them.
     pub conditional: Vec<Notice>,
-    /// For each finding of the baseline, the commands that showed it and that this shard did not hunt completely.
+    /// For each finding of the baseline, the commands that showed it and that this shard did not search completely.
     pub unchecked: Vec<BTreeSet<String>>,
     /// The position of each of the report's tests in the suite.
     pub positions: Vec<usize>,
-    /// The same tests, as the store keeps them.
+    /// The report's tests in the form that the store keeps.
     pub tests: Vec<StoredTest>,
 }
 
-/// The files of a store's records, sorted.
+/// The paths of a store's shard records, sorted.
 pub fn files(store: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(store.join(DIRECTORY)).into_iter().flatten().flatten();
     let records = entries.filter(|entry| entry.file_name().to_string_lossy().ends_with(SUFFIX));
@@ -74,7 +74,7 @@ pub fn files(store: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// The headers of a store's records, as far as they can be read.
+/// The headers of a store's shard records. Unreadable ones are skipped.
 pub fn headers(store: &Path) -> impl Iterator<Item = Header> {
     files(store).into_iter().filter_map(|file| header(&file).ok())
 }
@@ -109,14 +109,14 @@ fn line<T: DeserializeOwned>(lines: &mut impl BufRead) -> io::Result<T> {
     Ok(serde_json::from_slice(&line)?)
 }
 
-/// Removes the records that are damaged or whose headers meet a condition.
+/// Removes a store's shard records that are damaged or whose header satisfies `is_outdated`.
 pub fn remove(store: &Path, is_outdated: impl Fn(&Header) -> bool) -> io::Result<()> {
     let files = files(store).into_iter();
     let mut outdated = files.filter(|file| header(file).ok().is_none_or(|header| is_outdated(&header)));
     outdated.try_for_each(std::fs::remove_file)
 }
 
-/// Writes a file of a store's records by renaming it into place.
+/// Writes a shard record into a store atomically, by renaming a temporary file.
 pub(super) fn place(store: &Path, name: &Path, bytes: &[u8]) -> io::Result<()> {
     let directory = store.join(DIRECTORY);
     std::fs::create_dir_all(&directory)?;

@@ -3,19 +3,19 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// A test, an input or a file.
+/// A unit of work that is assigned to one shard: a test, an input or a file.
 #[derive(Clone, Debug)]
 pub struct Unit {
-    /// The same on every machine.
+    /// The unit's name, which is the same on every machine.
     pub name: String,
-    /// Its cost, in any measure that all units share.
+    /// The unit's cost, in any measure that all units share.
     pub weight: u64,
 }
 
-/// A cut between files may move by 1/N of a slice, so that it separates directories that are far apart.
+/// A boundary between two shards' files may move by 1/N of a shard's weight, so that it falls between directories that are far apart.
 const SLACK_DIVISOR: u128 = 5;
 
-/// The shard of each unit. The heaviest unit comes first, and each goes to the shard that has least so far.
+/// Assigns each unit to a shard, and returns the shard numbers. Heaviest first, each unit goes to the shard with the least weight so far.
 pub fn balanced(units: &[Unit], count: u32) -> Vec<u32> {
     let mut order: Vec<usize> = (0..units.len()).collect();
     order.sort_by_key(|n| (Reverse(units[*n].weight), &units[*n].name));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Seconds by the name of a unit.
+/// The seconds that each unit of work (a test, an input or a file) took in an earlier run, by the unit's name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Times(pub BTreeMap<String, f64>);
 

@@ -1,4 +1,4 @@
-//! A stored execution in gdb: the plan that stops it at each place of a [`Guide`].
+//! Replays a stored execution in gdb, with a plan that stops it at each place that a [`Guide`] lists.
 
 use crate::store::Execution;
 use crate::store::token::Token;
@@ -11,16 +11,17 @@ use deadheat_wire::released;
 use std::io;
 use std::process::ExitStatus;
 
-/// An execution as gdb will run it.
+/// A stored execution, prepared for replay in gdb with the places at which to stop.
 pub struct Debugging {
     plan: Plan,
     guide: Guide,
-    /// The number of the meeting or misuse at which to stop.
+    /// The number of the race or API misuse, among those that the run records, at which to stop.
     number: Option<u32>,
 }
 
 impl Debugging {
-    /// Decides where to stop. It runs the program on `stage` if that takes a run.
+    /// Decides where gdb stops in `execution`. Runs the program on `stage` if that is needed to find the place, or a plan without
+    /// detection.
     pub fn prepare(stage: &Stage, execution: &Execution, finding: Option<&Finding>) -> Result<Debugging, RunError> {
         let mut debugging = Debugging {
             plan: execution.plan.clone(),
@@ -108,7 +109,8 @@ fn guide(execution: &Execution, finding: Option<&Finding>) -> Guide {
     guide
 }
 
-/// The likely cause of what a run shows. A known finding is not one of the races or misuses beside it.
+/// Chooses where gdb stops: the likely cause of what `run` shows. Races and misuses count only if `may_be_any`, that is, no finding is
+/// known.
 fn trigger(run: &Run, may_be_any: bool) -> Trigger {
     let records = &run.records;
     let preemption = records.switches.iter().rfind(|switch| switch.preempts);

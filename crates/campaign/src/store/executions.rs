@@ -1,4 +1,4 @@
-//! The runs that show the stored findings.
+//! Looks up the stored runs that reproduce findings.
 //!
 //! Several tests, inputs and builds can show one finding, each with a run of its own. The row that was written or reported last stands
 //! for the finding, so that `report`, `replay` and `bundle` use the run whose trace the user has seen.
@@ -8,12 +8,12 @@ use deadheat_report::Finding;
 use rusqlite::{OptionalExtension, Row, params};
 use std::collections::HashSet;
 
-/// Which of the runs that show a finding is wanted.
+/// Selects one of the stored runs that reproduce a finding.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wanted {
     /// The hash of the program whose runs are preferred.
     pub program: Option<u64>,
-    /// The hash of the only input that counts.
+    /// If set, only runs with the input that has this hash are considered.
     pub input: Option<u64>,
 }
 
@@ -62,13 +62,13 @@ impl Store {
             .map_err(|why| StoreError::Execution(label.into(), why))
     }
 
-    /// The finding that [`Store::execution`] shows under this label.
+    /// The finding with this label, as stored with the run that [`Store::execution`] returns.
     pub fn shown(&self, label: &str, wanted: impl Into<Wanted>) -> Result<Option<Finding>, StoreError> {
         let body = self.showing_row(label, wanted.into(), |row| row.get::<_, String>(6))?;
         Ok(body.and_then(|body| serde_json::from_slice(body.as_bytes()).ok()))
     }
 
-    /// Makes the runs of these findings the ones that stand for them.
+    /// Makes the run of each of these findings its representative run, which `report`, `replay` and `bundle` then use.
     pub fn note_reported(&self, findings: &[Finding]) -> Result<(), StoreError> {
         let sql = "UPDATE findings SET rowid = (SELECT max(rowid) + 1 FROM findings)
                    WHERE rowid = (SELECT max(rowid) FROM findings WHERE fingerprint = ?1 AND body ->> 'replay' = ?2)
@@ -86,7 +86,8 @@ impl Store {
         })
     }
 
-    /// Moves the entries whose runs stand for their findings to the front, so that a merge keeps those.
+    /// Moves the entries with their finding's representative run (the one stored or reported last) to the front, so that a merge keeps
+    /// those.
     pub fn put_reported_first(&self, findings: &mut [Finding]) -> Result<(), StoreError> {
         let sql = "SELECT fingerprint, body ->> 'replay', max(rowid) FROM findings
                    WHERE plan IS NOT NULL AND json_valid(body) GROUP BY fingerprint";

@@ -6,7 +6,8 @@ use rusqlite::params_from_iter;
 use rusqlite::types::Value;
 use std::path::Path;
 
-/// How a row of each table is inserted. Of two rows with one key, the one that is there stays unless the other got further.
+/// For each table, the query that reads its rows and the statement that inserts one. On a conflict, the existing row stays unless the
+/// imported one has more progress; only notes are always replaced.
 const INSERTS: [(&str, &str); 6] = [
     (
         "SELECT fingerprint, program, input, tries, met, hits, settled, allowed FROM candidates",
@@ -70,7 +71,7 @@ impl Store {
         self.import_findings(other)
     }
 
-    /// Proven findings come first, so that they get the lowest ids.
+    /// Imports the findings of another store. Proven findings are imported first, so that they get the lowest ids.
     fn import_findings(&self, other: &Store) -> Result<(), StoreError> {
         let select = "SELECT fingerprint, program, input, verdict, body, plan, switches, schedule_hash, meeting
                       FROM findings LEFT JOIN labels USING (fingerprint)

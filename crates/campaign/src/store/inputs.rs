@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 /// The body of a row of the table `inputs`.
 struct Row {
     input: Input,
-    /// The variables that runs with this input have asked for. They follow the input, and a row from before store 10 has none.
+    /// The environment variables that runs with this input have read. They are encoded after the input; rows before store version 10 have
+    /// none.
     asked: VariableNames,
 }
 
@@ -27,7 +28,7 @@ impl Row {
         Some(Row { input, asked })
     }
 
-    /// Takes the values that only the runs of the other row have asked for.
+    /// Fills in this row's withheld environment values from `other`, for the variables that the runs of `other` have read.
     fn add_asked(&mut self, other: Row) {
         let asked = other.input.environment.into_iter();
         for (name, value) in asked.filter(|(name, _)| other.asked.contains(name)) {
@@ -41,13 +42,13 @@ impl Row {
 }
 
 impl Store {
-    /// Keeps an input of which no further run was made.
+    /// Stores an input without recording that any further environment variables were read.
     pub fn save_input(&self, input: &Input) -> Result<(), StoreError> {
         self.save_used_input(input, VariableNames::new())
     }
 
-    /// Keeps an input whose runs have asked for these variables. Those that earlier runs with it have asked for stay too,
-    /// since the findings of those runs do.
+    /// Stores an input whose runs have read the environment variables in `asked`. Variables that earlier runs with this input have read are
+    /// kept too, since the findings of those runs are.
     pub fn save_used_input(&self, input: &Input, mut asked: VariableNames) -> Result<(), StoreError> {
         let (program, hash) = (key(input.program), key(input.hash()));
         asked.extend(self.row(program, hash)?.into_iter().flat_map(|row| row.asked));

@@ -10,7 +10,7 @@ use deadheat_wire::record::Module;
 use rusqlite::{Connection, OptionalExtension, params};
 use std::path::Path;
 
-/// The migration that adds the table.
+/// The store migration that adds the table `libraries`.
 pub(super) fn add_table(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(
         "CREATE TABLE libraries (
@@ -46,7 +46,7 @@ impl Store {
         Ok(known.optional()?)
     }
 
-    /// Records the hash of the libraries, and sets aside the results for others.
+    /// Records the combined hash of a program's instrumented libraries. If it has changed, the earlier results move to another program key.
     pub(super) fn set_libraries(&self, program: i64, input: i64, hash: i64) -> Result<(), StoreError> {
         if let Some(old) = self.libraries(program, input)?.filter(|old| *old != hash) {
             for table in [

@@ -15,10 +15,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Converts a store to the next version. It runs inside a transaction, and may read the files in the store's directory.
 pub(super) type Migration = fn(&Connection, Option<&Path>) -> Result<()>;
 
-/// The version of the first release.
+/// The store version of the first release, which is the oldest that can be migrated.
 pub(super) const OLDEST: i64 = 7;
 
-/// Step `n` converts version `OLDEST + n` to the next.
+/// The store's migrations in order. Step `n` converts version `OLDEST + n` to the next.
 pub(super) const MIGRATIONS: &[Migration] = &[
     |store, _| libraries::add_table(store),
     test_results::add_tables,
@@ -29,7 +29,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
 /// The first version that withholds the values of environment variables.
 pub(super) const FIRST_WITHHOLDING: i64 = 10;
 
-/// The current version.
+/// The current version of the store's format.
 pub(super) const VERSION: i64 = latest(MIGRATIONS);
 
 /// The version of a store after all these steps.
@@ -74,7 +74,7 @@ mod tests {
     const EXTEND_NOTES: Migration = |store, _| store.execute_batch("UPDATE labels SET note = note || 'b'");
     const FAIL: Migration = |store, _| store.execute_batch("DELETE FROM labels; SELECT * FROM no_such_table");
 
-    /// A store of the first release, with one label.
+    /// Creates a store in the format of the first release, with one label.
     fn released() -> tempfile::TempDir {
         let directory = tempfile::tempdir().unwrap();
         Store::open_with(directory.path(), &[]).unwrap().label("race").unwrap();

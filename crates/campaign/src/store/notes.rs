@@ -1,4 +1,4 @@
-//! The notes of the latest run, which `deadheat report` repeats.
+//! Stores the notices and statistics of the latest command, which `deadheat report` repeats.
 
 use super::{Store, StoreError, key};
 use deadheat_report::stats::Stats;
@@ -7,14 +7,14 @@ use rusqlite::{Connection, OptionalExtension, params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// What notes are about. A later run replaces those of the same subject.
+/// The key under which notices and statistics are stored. A later command replaces those with the same key.
 #[derive(Clone, Copy, Debug)]
 pub enum Subject {
     /// A test suite as a whole.
     Suite,
-    /// A command that hunted in the program with this hash, apart from its single inputs.
+    /// A whole command that tested the program with this hash, as opposed to one of its inputs.
     Program(u64),
-    /// The hunt with these hashes of a program and an input.
+    /// A single hunt, identified by the hashes of its program and its input.
     Hunt(u64, u64),
     /// The execution whose replay token has this hash.
     Execution(u64),
@@ -32,14 +32,14 @@ impl Subject {
     }
 }
 
-/// What a run reported besides its findings.
+/// The notices and statistics that a hunt or a command reported besides its findings.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Notes {
-    /// The notices of its report.
+    /// The notices of the report.
     pub notices: Vec<Notice>,
-    /// The notices that a suite's report has under the test's name instead.
+    /// The notices that a suite's report lists under the test's name, rather than with the general notices.
     pub of_test: Vec<Notice>,
-    /// The figures of its last line: its coverage, and what was left.
+    /// The statistics for the report's last line: the search coverage, and the work that remained.
     pub stats: Stats,
     /// The concurrency coverage of a hunt outside a suite, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,7 +47,7 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// The notes of one hunt.
+    /// Extracts the notices and statistics to store from the report of one hunt.
     pub fn of_hunt(report: &Report) -> Notes {
         let stats = &report.stats;
         Notes {
@@ -66,7 +66,7 @@ impl Notes {
         }
     }
 
-    /// Notes that have no figures.
+    /// Creates the notes of a whole command, which have notices but no statistics.
     pub fn of_command(notices: Vec<Notice>) -> Notes {
         Notes {
             notices,

@@ -10,7 +10,7 @@ use rusqlite::params;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 impl Store {
-    /// Deals out the `new` label numbers again: first to the entries that stand for a finding of the report, then to the others.
+    /// Reassigns the `new` finding ids in report order: first to the main entry of each group with one cause, then to the other entries.
     pub fn renumber(&self, report: &mut Report, new: &BTreeSet<i64>) -> Result<(), StoreError> {
         let mut groups = report.groups();
         groups.sort_by_key(|group| !group.main().is_listed_by_default());

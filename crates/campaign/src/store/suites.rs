@@ -1,11 +1,12 @@
-//! A connection for each of a suite's parallel hunts.
+//! Opens a separate database connection to the store for each of a suite's parallel hunts.
 
 use super::{BUSY_TIMEOUT, FILE, Store, StoreError, migrations, tables};
 use rusqlite::{Connection, OpenFlags};
 use std::path::Path;
 
 impl Store {
-    /// Another connection to a store that this process has opened for writing. If that store is in memory, so is this.
+    /// Opens another connection to a store that this process has opened for writing. Falls back to an in-memory store if the file is
+    /// unusable.
     pub fn join(directory: &Path) -> Result<Store, StoreError> {
         let is_usable = |connection: &Connection| {
             connection.busy_timeout(BUSY_TIMEOUT).is_ok()
@@ -28,8 +29,8 @@ impl Store {
         Ok(store)
     }
 
-    /// Whether each transaction waits until it is on the disk. That takes longer than a small test, and holds up all other
-    /// workers. A killed process loses nothing either way, but a crash of the machine can damage a store that does not wait.
+    /// Sets whether each transaction waits until it is on the disk. Waiting takes longer than a small test, and holds up all other workers.
+    /// A killed process loses nothing either way, but a crash of the machine can damage a store that does not wait.
     pub(super) fn wait_for_disk(&self, waits: bool) {
         // If this fails, the setting stays as it is.
         let _ = self

@@ -9,33 +9,33 @@ use rusqlite::params;
 use serde::{Deserialize, Serialize};
 use std::sync::{Mutex, PoisonError};
 
-/// A file beside the database.
+/// The name of the file, beside the store's database, that holds the results of `deadheat verify`.
 const FILE: &str = "verified.json";
 
-/// The hunts of a suite share one store.
+/// Serialises updates of the file of verified findings, since the parallel hunts of a suite share one store.
 static UPDATE: Mutex<()> = Mutex::new(());
 
-/// A finding that was verified.
+/// The result of `deadheat verify` for one finding, which checks whether a new build has fixed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Verified {
-    /// The entries of the bug, with the one that the user named first.
+    /// The report entries of the bug. The one that the user named comes first.
     pub entries: Vec<Finding>,
-    /// The hashes of the program and the input that it was verified with.
+    /// The hashes of the program and the input with which the finding was verified.
     pub input: (u64, u64),
-    /// The runs of the complete search that did not reproduce it, if there was one.
+    /// The number of runs in the complete search that did not reproduce the finding, if there was such a search.
     pub fixed_after: Option<u64>,
-    /// Whether a hunt has reported it as fixed.
+    /// Whether a hunt has already reported the finding as fixed.
     pub is_reported: bool,
     /// Whether a build with the bug had a run that passed.
     #[serde(default)]
     pub had_passing_run: bool,
-    /// Whether a fix must end by itself, as a build with the bug did or was meant to.
+    /// Whether the fixed program must terminate by itself, because a build with the bug did or was meant to.
     #[serde(default)]
     pub had_ending_run: bool,
     /// The hash of the program whose finding was verified.
     #[serde(default)]
     pub old_program: Option<u64>,
-    /// What each attempt at a fix is compared with.
+    /// The findings and notices from before any attempt at a fix, with which each attempt is compared.
     #[serde(default)]
     pub unfixed: Option<Unfixed>,
 }
@@ -43,9 +43,9 @@ pub struct Verified {
 /// What was reported of a build before any attempt to fix a finding.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unfixed {
-    /// Its other findings.
+    /// The build's findings other than the one being verified.
     pub findings: Vec<Finding>,
-    /// The notices of its last hunt.
+    /// The notices of the build's last hunt.
     pub notices: Vec<Notice>,
 }
 
@@ -71,7 +71,7 @@ impl Store {
         std::fs::rename(draft, directory.join(FILE))
     }
 
-    /// Keeps a verification in place of earlier ones of the same bug.
+    /// Stores the result of a verification, replacing earlier ones for the same bug.
     pub fn save_verified(&self, verified: &Verified) -> std::io::Result<()> {
         let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
         let mut all = self.verified();
@@ -81,8 +81,8 @@ impl Store {
         self.write_verified(&all)
     }
 
-    /// The notices for a hunt with this input and these findings. A fix is reported by every hunt in the verified build,
-    /// or else once; it is forgotten if the bug is back.
+    /// Returns the notices about verified fixes for a hunt with this input and these findings. A fix is reported by every hunt in the
+    /// verified build, or else once; it is forgotten if the bug is back.
     pub fn report_fixed(&self, input: &Input, findings: &[Finding]) -> Vec<Notice> {
         let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut all, mut notices, mut has_changed) = (self.verified(), Vec::new(), false);

@@ -87,7 +87,7 @@ pub(super) fn afford_baseline(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// Makes a probe run that favours long waits. Threads that tick quickly would otherwise use up any bound before periodic work is due.
+/// Makes a probe run with long sleeps and timeouts. Threads that tick quickly would else use up any bound before periodic work is due.
 fn try_long_waits(hunter: &mut Hunter<'_>) -> Flow {
     let item = Item::Detect {
         scope: Scope::Probe,

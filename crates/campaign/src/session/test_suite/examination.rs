@@ -1,4 +1,4 @@
-//! One test from its first run to its result.
+//! Takes one test of a suite from its first run to its final result.
 
 use super::first_run::{Common, FirstRun, Next};
 use crate::options::{Hunt, HuntError, Options, ends_at_first_proof};
@@ -18,7 +18,7 @@ use deadheat_report::{Notice, Remaining, RunRecord, cause};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-/// The record of a program whose only schedule has run and passed.
+/// The run record of a single-threaded program: its only schedule has run to the end and passed.
 pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
     has_ended: true,
     has_passed: true,
@@ -28,31 +28,31 @@ pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
     has_had_share: false,
 };
 
-/// What is known about a test so far.
+/// The state and the results of one test of a suite so far.
 #[derive(Debug)]
 pub(super) struct Examination {
     pub result: TestResult,
-    /// Its first run, while it waits for its hunt.
+    /// The test's first run, kept while the test waits for its hunt.
     pub first: Option<FirstRun>,
-    /// Its first run has ended, and no hunt has counted it.
+    /// The test's first run has ended, and no hunt has counted it among the checked schedules.
     pub has_only_first_run: bool,
-    /// The cost of its first run with detection, and that of its further runs without proofs.
+    /// The estimated cost of the test's first run with detection. `spent` is the cost of its further runs, not counting proofs.
     pub first_cost: Cost,
     pub spent: Cost,
-    /// Its hunt, with the notices that concern the whole suite.
+    /// The result of the test's hunt, with the notices that concern the whole suite.
     pub hunt: Option<Hunt>,
-    /// It should have had detection, and an error or its budget prevented that.
+    /// The test should have been run with race detection, but an error or its budget prevented that.
     pub lacks_detection: bool,
-    /// It passes only on the real file system and network.
+    /// The test passes only without isolation, on the real file system and network.
     pub needs_real_system: bool,
-    /// The instrumented files of its first run.
+    /// The instrumented files that the test's first run loaded.
     pub modules: Vec<deadheat_wire::record::Module>,
-    /// Its concurrency coverage, if that was measured.
+    /// The test's concurrency coverage, if that was measured.
     pub concurrency: Option<deadheat_report::concurrency::Concurrency>,
 }
 
 impl Examination {
-    /// A test that has not started.
+    /// Creates the state of a test that has not started.
     pub fn new(test: &Test) -> Examination {
         let words = [test.program.file.as_os_str()].into_iter();
         let words = words.chain(test.program.args.iter().map(|argument| &**argument));
@@ -78,14 +78,14 @@ impl Examination {
         examination
     }
 
-    /// The fingerprints of its findings that have at least this verdict.
+    /// The fingerprints of the test's findings whose verdict is at least `verdict`.
     pub fn fingerprints(&self, verdict: Verdict) -> impl Iterator<Item = String> {
         let findings = self.hunt.iter().flat_map(|hunt| &hunt.report.findings);
         let proven = findings.filter(move |finding| finding.verdict >= verdict);
         proven.flat_map(|finding| finding.known_as())
     }
 
-    /// Records why the test is not hunted.
+    /// Records why the test is not searched for bugs, and sets its status to skipped or incomplete accordingly.
     pub fn leave_out(&mut self, reason: Reason) {
         let (status, remaining) = match reason {
             Reason::Disabled | Reason::SkipsItself | Reason::Configured | Reason::Fixture | Reason::OtherShards => {
@@ -109,7 +109,7 @@ impl Examination {
         (result.status, result.reason, result.remaining) = (status, Some(reason), Vec::from_iter(remaining));
     }
 
-    /// Records that the test fails by itself. Its findings stay.
+    /// Records that the test fails for a reason that is not attributed to a schedule. Its findings are kept.
     pub fn fail(&mut self, reason: Reason, output: String) {
         let result = &mut self.result;
         if self.hunt.is_none() {
@@ -137,7 +137,7 @@ impl Examination {
         });
     }
 
-    /// Makes the first run. Afterwards `first` is set if the test is to be hunted.
+    /// Makes the test's first run. Afterwards, the field `first` is set if the test needs a hunt.
     pub fn begin(&mut self, test: &Test, options: &Options, common: Common<'_>, continuation: Option<Continuation>) {
         let begun = Instant::now();
         match self.first_run(test, options, common, continuation) {
@@ -177,7 +177,7 @@ impl Examination {
         self.result.seconds += begun.elapsed().as_secs_f64();
     }
 
-    /// Records when a finding was proven, unless an earlier one is recorded. `elapsed` is the time of the current step.
+    /// Records when the test's first finding was proven, unless that is already recorded. `elapsed` is the time spent in the current step.
     fn note_first_finding(&mut self, elapsed: Duration, schedules: u32) {
         let result = &mut self.result;
         (result.first_finding_seconds).get_or_insert(result.seconds + elapsed.as_secs_f64());
@@ -235,7 +235,7 @@ impl Examination {
         Ok(if self.needs_real_system { again } else { first })
     }
 
-    /// Gives the test the status that this record and the remaining work allow.
+    /// Sets the test's final status from the `record` of its runs and the `remaining` work.
     pub fn conclude(&mut self, record: RunRecord, remaining: Vec<Remaining>) {
         self.result.conclude(record, remaining);
         (self.result.reason, self.lacks_detection) = (None, false);
@@ -265,7 +265,7 @@ impl Examination {
         }
     }
 
-    /// Hunts in the test. If an earlier search still holds, that only proves what the first run has shown.
+    /// Runs the hunt for this test. If the cached result of an earlier search is still valid, it only proves what the first run has shown.
     pub fn hunt(&mut self, test: &Test, options: &Options, common: Common<'_>, mut suite: InSuite<'_>) {
         let Some(mut first) = self.first.take() else { return };
         let begun = Instant::now();
@@ -324,7 +324,7 @@ impl Examination {
         }
     }
 
-    /// Completes the result with what the cache knows, or gives the cache what the hunt has found.
+    /// Completes the test's result from the cache if an earlier search was reused, and otherwise saves this hunt's search in the cache.
     fn update_cache(
         &mut self,
         test: &Test,
@@ -449,7 +449,7 @@ fn ids(hunt: &Hunt, options: &Options, verdicts: RangeInclusive<Verdict>) -> Vec
     mains.map(|main| main.id.clone()).collect()
 }
 
-/// A crash that happens natively and under every schedule is the test's own failure, and no concurrency bug.
+/// Removes a crash that happens natively and under every schedule from the findings: it is the test's own failure, not a concurrency bug.
 fn drop_own_crash(hunt: &mut Hunt) {
     for notice in &hunt.report.notices {
         if let Notice::Baseline(BaselineNotice::AllFail {

@@ -1,19 +1,20 @@
 //! Estimates the CPU time of a suite's searches from its first runs.
 //!
-//! A share is a counted cost, and the time of a unit of cost depends on the machine and on the program. Each first run has measured
-//! it. The estimate is only printed, so the results do not depend on it.
+//! A test's share of the budget is an estimated cost, and the time that a unit of cost takes depends on the machine and on the program.
+//! Each test's first run has measured that time. The estimate is only printed, so the results do not depend on it.
 
 use deadheat_planner::Cost;
 use deadheat_planner::price::{FirstRun, Pool, SECOND};
 use std::time::Duration;
 
-/// The most real seconds that one second of a share is expected to take. A short first run mostly measures the start of a
-/// process, which later runs do not repeat.
+/// The maximum wall-clock seconds that one second of estimated cost is expected to take. The cap is needed because a short first run mostly
+/// measures the start of a process, which later runs do not repeat.
 const MAX_SLOWDOWN: f64 = 3.0;
-/// The runs that a test may get beyond its share, as multiples of its first run: those of the quick effort, and its least schedules.
+/// The time that a test may use beyond its budget share, in multiples of its first run: the runs of the quick effort, and the minimum
+/// number of schedules.
 const UNPAID_RUNS: u32 = 3;
 
-/// The time of the searches of these tests, if each spends its share. Each test comes with the time of its first run.
+/// Estimates the total time of these tests' searches, if each spends its whole budget share. Each test comes with its first run's duration.
 pub(super) fn of_searches(tests: &[(FirstRun, Duration)], pool: Cost) -> Duration {
     let mut pool = Pool::new(pool, tests.iter().map(|(first, _)| first));
     let seconds = |cost: Cost| cost.max(1) as f64 / SECOND as f64;

@@ -1,4 +1,4 @@
-//! The first run of a test, with detection on: whether it passes, and whether it has anything to hunt in.
+//! Makes the first run of a test, with detection on, to learn whether it passes and whether it needs a search for concurrency bugs.
 //!
 //! A passing test without threads costs this run and one that looks for uses after free. A failure is checked by a run without
 //! detection and a native one, so that a test is not blamed for something that only happens under deadheat.
@@ -24,21 +24,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Lines that are kept of a failing test's output.
+/// The number of lines kept from the end of a failing test's output.
 const OUTPUT_LINES: usize = 12;
-/// Characters that are kept of each of them.
+/// The number of characters kept from each line of a failing test's output.
 const OUTPUT_COLUMNS: usize = 200;
 
-/// What follows from the first run.
+/// What happens to a test after its first run.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Next {
-    /// The test is to be hunted.
+    /// The test needs a hunt, that is, a search for concurrency bugs.
     Hunt,
-    /// It did not fail, and had one thread.
+    /// The test did not fail and had only one thread, so it needs no search.
     SingleThreaded,
-    /// It fails, and no schedule can change that.
+    /// The test fails, and no schedule can change that.
     Failed,
-    /// It was stopped after this time.
+    /// The run was stopped at this time limit.
     Stopped(Duration),
 }
 
@@ -46,44 +46,44 @@ pub(super) enum Next {
 pub(super) struct FirstRun {
     pub next: Next,
     pub threaded: bool,
-    /// It has described a generated test, whose scenarios have threads.
+    /// The run described a generated test, whose scenarios have threads.
     pub is_generated: bool,
-    /// A test that skips itself or selects no test case is still hunted if it has started a thread.
+    /// Whether the run executed any test cases. A test that skips itself or selects no case is still searched if it has started a thread.
     pub executed: Executed,
     /// Why the test failed, if it did.
     pub failure: Option<Reason>,
-    /// The end of its output, if it failed or was stopped.
+    /// The end of the test's output, if it failed or was stopped.
     pub output: String,
-    /// It came to its end, and the test's harness accepts that.
+    /// The run reached its end, and the test's harness accepts the result.
     pub has_passed: bool,
     pub passes_natively: bool,
     pub elapsed: Duration,
     pub runs: u64,
     counts: Counts,
-    /// See [`price::FirstRun::skipped`].
+    /// The scheduling points of the run that the runtime counted as repeated. Passed on as [`price::FirstRun::skipped`].
     skipped: u64,
-    /// The number of its edges.
+    /// The number of edges between threads that the run recorded.
     edges: usize,
-    /// The instrumented files that it loaded.
+    /// The instrumented files that the run loaded.
     pub modules: Vec<Module>,
-    /// Those, and the other files with code.
+    /// The paths of all files with code that the run loaded, instrumented or not.
     loaded: Vec<PathBuf>,
-    /// The run itself, unless the test's hunt must make it again.
+    /// The detection run itself, for reuse by the test's hunt. None if the hunt must make it again.
     pub detection: Option<Detection>,
     /// The test's entry in the cache; none at the quick effort.
     pub continuation: Option<Continuation>,
-    /// The footprint of all its runs, if the test needs no hunt.
+    /// The combined footprint (what the runs depended on) of the test's runs, if the test needs no hunt.
     pub footprint: Option<Footprint>,
     pub summary: PreviousRun,
 }
 
-/// What the tests of a suite have in common.
+/// The resources that all tests of a suite share.
 #[derive(Clone, Copy)]
 pub(super) struct Common<'a> {
     pub host: &'a Arc<Host>,
     pub footprints: &'a Footprints,
     pub collector: &'a Collector,
-    /// What is left of the total budget for one run.
+    /// The time that one run may still take from the suite's total budget, if there is one.
     pub time_left: Option<Duration>,
 }
 
@@ -219,7 +219,8 @@ impl FirstRun {
         Ok(first)
     }
 
-    /// The record of a test, from that of its hunt.
+    /// Completes the run record of the test's hunt (`of_runs`) with whether the test started all expected threads and used unchanged
+    /// libraries.
     pub fn complete(&self, test: &Test, of_runs: RunRecord) -> RunRecord {
         // The executable is a copy if it has changed.
         let is_changed = |file: &PathBuf| {
@@ -233,7 +234,7 @@ impl FirstRun {
         }
     }
 
-    /// What decides its share of the price.
+    /// The measurements of this run that determine the test's share of the suite's default budget.
     pub fn for_price(&self) -> price::FirstRun {
         price::FirstRun {
             counts: self.counts,
@@ -244,23 +245,23 @@ impl FirstRun {
         }
     }
 
-    /// Whether it showed something that further runs must examine.
+    /// Whether the run failed or showed something else that further runs must examine.
     pub fn is_suspicious(&self) -> bool {
         let has_sign = |detection: &Detection| detection.has_flags() || !is_usable(&detection.first);
         self.failure.is_some() || self.detection.as_ref().is_none_or(has_sign)
     }
 
-    /// The share of an earlier search that has findings and still holds. To repeat that search belongs to their proof.
+    /// The budget share of an earlier search that had findings and is still valid. Repeating that search counts as part of their proof.
     pub fn earlier_share(&self) -> Option<Cost> {
         self.continuation.as_ref()?.share()
     }
 
-    /// Whether its search is paid from the price.
+    /// Whether the test's search needs a share of the suite's default budget.
     pub fn needs_share(&self) -> bool {
         !self.is_reused() && !self.is_generated && self.earlier_share().is_none()
     }
 
-    /// Whether an earlier search of the test still holds.
+    /// Whether the cached result of an earlier search of the test is still valid, so that no new search is needed.
     pub fn is_reused(&self) -> bool {
         self.next != Next::Failed
             && self.failure.is_none()
@@ -269,7 +270,7 @@ impl FirstRun {
     }
 }
 
-/// Whether a run with every access checked lists one to a freed block, or is stopped before it can tell.
+/// Makes a run with every access checked, and returns whether it accessed freed memory or was stopped before that was known.
 fn may_use_freed_blocks(stage: &Stage) -> Result<bool, HuntError> {
     let run = stage
         .executor()
@@ -290,7 +291,7 @@ fn failure(run: &Run, outcome: &Outcome) -> Option<Reason> {
     }
 }
 
-/// What a run executed, by the word of the test's harness and of its framework.
+/// Whether a run executed test cases, skipped them or selected none, according to the test's harness and its framework.
 fn executed(test: &Test, run: &Run, outcome: &Outcome, output: &str) -> Executed {
     if !matches!((run.end, outcome), (End::Exit(_), Outcome::Exit(_) | Outcome::Check(_))) {
         return Executed::Cases;

@@ -1,4 +1,4 @@
-//! Tests that others depend on. A hunt's runs leave no trace in the file system, so these are also run once for real.
+//! Runs the tests that other tests depend on. A hunt's runs are isolated from the real file system, so these are also run once natively.
 
 use super::first_run;
 use crate::program::input::shell_word;
@@ -10,7 +10,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::time::Instant;
 
-/// Why a test failed in its real run, with the end of its output.
+/// The reason why a test failed in its native run on the real file system, with the end of its output.
 pub(super) type Failure = (Reason, String);
 
 /// Runs a test natively on the real file system.

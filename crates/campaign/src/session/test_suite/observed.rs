@@ -32,7 +32,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::Instant;
 
-/// `program` is the executable as it was then, which is a copy if the command has deleted or rebuilt it.
+/// Reads the record file of an observed run. `program` is the executable as it was then: a copy, if the command has deleted or rebuilt it.
 fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
     let records = File::open(&observed.record).and_then(|file| Records::read(&file, &[]));
     let mut records = records.map_err(RunError::Files)?;
@@ -51,7 +51,7 @@ fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
     })
 }
 
-/// The unseen code that a run has entered.
+/// Names the uninstrumented code (files and inline assembly) that a run has entered.
 fn unseen_places(records: &Records, sites: &SiteIndex) -> Vec<String> {
     let place = |notice: &record::Notice| match notice {
         record::Notice::EnteredUnseen(UnseenPlace::File(place)) | record::Notice::OrderUnknown { place } => {
@@ -65,7 +65,7 @@ fn unseen_places(records: &Records, sites: &SiteIndex) -> Vec<String> {
     records.notices.iter().filter_map(place).collect()
 }
 
-/// Adds the races of a run. Of two with the same fingerprint, the one without a doubt stays.
+/// Adds the races of an observed run to `all`. Of two with the same fingerprint, the one that nothing could have ordered is kept.
 fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Finding>) {
     let mut candidates = Candidates::default();
     candidates.add(
@@ -98,7 +98,7 @@ fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Fi
     }
 }
 
-/// The report of all observed runs of a program. Its findings are neither located nor stored yet.
+/// Builds the report of all observed runs of a program. Its findings are not yet stored, nor attributed to their origin in the source.
 fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Report, HuntError> {
     let (mut findings, mut limits, mut sites) = (BTreeMap::new(), Limits::default(), SiteIndex::default());
     let (mut has_sites, mut has_unnamed_races) = (false, false);

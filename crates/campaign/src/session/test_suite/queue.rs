@@ -9,13 +9,13 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 pub(super) struct Graph {
     /// For each test, the setup tests of the fixtures that it requires.
     pub setups: Vec<Vec<usize>>,
-    /// For each test, those that must be finished before it starts.
+    /// For each test, the tests that must be finished before it starts.
     after: Vec<Vec<usize>>,
-    /// For each test, those that must run if it does.
+    /// For each test, the tests that must also run if it does: its dependencies, and the setups and cleanups of its fixtures.
     implies: Vec<Vec<usize>>,
 }
 
-/// The tests that name each key.
+/// Maps each key that `keys` returns for some test to the indices of all tests with that key.
 fn index<'t>(tests: &'t [Test], keys: impl Fn(&'t Test) -> &'t [String]) -> HashMap<&'t str, Vec<usize>> {
     let mut index: HashMap<&str, Vec<usize>> = HashMap::new();
     for (number, test) in tests.iter().enumerate() {
@@ -53,7 +53,7 @@ impl Graph {
         graph
     }
 
-    /// These tests, preceded by the others that they need.
+    /// The `wanted` tests, preceded by the further tests that they need.
     pub fn with_prerequisites(&self, wanted: &[usize]) -> Vec<usize> {
         let mut included: BTreeSet<usize> = wanted.iter().copied().collect();
         let (mut added, mut unvisited) = (BTreeSet::new(), wanted.to_vec());
@@ -71,7 +71,7 @@ impl Graph {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turn {
     pub test: usize,
-    /// Tests that are not finished, this one included.
+    /// The number of tests that are not finished, including the one that starts.
     pub unfinished: usize,
 }
 
@@ -162,7 +162,7 @@ mod tests {
     const SETUP: usize = 5;
     const CLEANUP: usize = 0;
 
-    /// Tests 1 and 2 use a fixture, 2 and 3 share a lock, and 4 is serial.
+    /// Builds eight tests, of which 1 and 2 use a fixture, 2 and 3 share a lock, and 4 is serial.
     fn suite() -> Vec<Test> {
         let program = Program::find("/bin/true".as_ref(), Vec::new()).unwrap();
         let mut tests = vec![Test::new("t", program); 8];

@@ -14,13 +14,13 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
-/// The store of a running suite.
+/// Writes the results of a running suite to its store.
 pub(super) struct Recorder<'a> {
     suite: &'a TestSuite,
     store: Mutex<Store>,
     /// The stored results of tests that are not selected.
     others: Vec<StoredTest>,
-    /// The stored results of the selected tests, by their key.
+    /// The results that earlier sessions stored for the selected tests, by group and name.
     earlier: HashMap<(String, String), StoredTest>,
     /// The hash of each executable when the suite began.
     builds: HashMap<&'a Path, u64>,
@@ -69,7 +69,7 @@ impl<'a> Recorder<'a> {
         });
     }
 
-    /// The store, for as long as no test can be recorded.
+    /// Locks and returns the store. No test can be recorded while the guard is held.
     pub fn store(&self) -> MutexGuard<'_, Store> {
         lock(&self.store)
     }
@@ -93,7 +93,7 @@ impl<'a> Recorder<'a> {
         });
     }
 
-    /// What the store is to keep of a test. One that never started says nothing new about the same build.
+    /// The result of a test in the form that the store keeps. A test that never started keeps its earlier result for the same build.
     pub fn stored(&self, test: &Examination) -> StoredTest {
         let Examination { result, hunt, .. } = test;
         let program = self.build_of(test);
@@ -132,7 +132,7 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Stores all results again, since a test can still fail as a fixture of another, and the suite's own notices.
+    /// Stores the suite's own notices, and all test results again, since a recorded test can still fail later as a fixture of another.
     pub fn finish(&self, selected: Vec<StoredTest>, mut notices: Vec<Notice>) -> Result<(), StoreError> {
         let mut of_hunts = HashSet::new();
         for test in &selected {
@@ -151,7 +151,7 @@ impl<'a> Recorder<'a> {
         self.store().save_tests(&all, &Notes::of_command(notices))
     }
 
-    /// The earlier result of a test with the same command, or else the test without a result.
+    /// The stored result of this test if its command is unchanged, or else an entry without a result.
     fn unstarted(&self, test: &Examination) -> StoredTest {
         let new = StoredTest::without_result(&test.result, self.build_of(test));
         let earlier = self.earlier.get(&new.key());

@@ -37,7 +37,7 @@ use std::time::Duration;
 enum Pass {
     FirstRuns,
     Searches,
-    /// Both at once, so that a fixture is set up once.
+    /// Each test's first run followed directly by its search, so that a fixture is set up only once.
     Whole,
 }
 
@@ -55,17 +55,17 @@ pub(super) struct Runner<'a> {
     graph: Graph,
     workers: usize,
     examinations: Vec<Mutex<Examination>>,
-    /// Whether each test's real run succeeded in this pass; absent if it has had none.
+    /// Whether each test's native run on the real file system succeeded in this pass. A test without such a run has no entry.
     applied: Mutex<HashMap<usize, bool>>,
-    /// The sites of each executable, so that they are read once.
+    /// The instrumented sites of each executable, cached so that they are read only once.
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
     host: Arc<Host>,
     codes: EdgeCodes<'a>,
     /// The fingerprints of the findings of earlier waves that fail the suite. Tests share nothing else, since each has its own data and checks.
     known: HashSet<String>,
-    /// The shares of the tests of the current wave.
+    /// The budget share of each test in the current wave of searches, by test index.
     shares: HashMap<usize, Cost>,
-    /// What a test that depends on others gets from the pool.
+    /// The budget that each test with fixtures or dependencies gets from the suite's common pool.
     related_part: Cost,
     progress: SuiteProgress,
     observer: &'a Observer<'a>,
@@ -107,8 +107,8 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Examines these tests. Returns what is known about all tests, the findings that the store could not take, and the price with the
-    /// time that was expected for it.
+    /// Runs and searches the `selected` tests. Returns the state of all tests, the findings that could not be stored, and the figures of
+    /// the suite's default budget with the time that it was expected to take.
     pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored, (Option<Price>, Option<Duration>)) {
         let is_related = |test: &usize| {
             let relations = &self.suite.tests[*test].relations;
@@ -143,7 +143,7 @@ impl<'a> Runner<'a> {
         )
     }
 
-    /// Those of the tests that wait for their hunts.
+    /// The subset of `tests` that have had their first run and wait for their hunts.
     fn waiting(&self, tests: &[usize]) -> Vec<usize> {
         tests
             .iter()
@@ -152,7 +152,8 @@ impl<'a> Runner<'a> {
             .collect()
     }
 
-    /// Searches these tests, which share a pool of this size. Returns the CPU time that was expected for the whole suite, if some have a share.
+    /// Searches these tests in waves, dividing the budget `pool` among them. Returns the expected CPU time of the whole suite, if any test
+    /// gets a share.
     fn search_in_waves(&mut self, tests: &[usize], pool: Cost) -> Option<Duration> {
         let describe = |test: &usize| {
             let examination = lock(&self.examinations[*test]);
@@ -193,7 +194,7 @@ impl<'a> Runner<'a> {
         expected
     }
 
-    /// Tells the user how long the suite should take, from the first runs of the tests that wait for a share.
+    /// Prints and returns how long the suite should take, estimated from the first runs of the tests that wait for a budget share.
     fn announce_time(&self, tests: &[(price::FirstRun, Duration)], pool: Cost) -> Option<Duration> {
         if tests.is_empty() || self.is_over() {
             return None;
@@ -286,7 +287,8 @@ impl<'a> Runner<'a> {
         failed.map(|setup| self.suite.tests[*setup].name.clone())
     }
 
-    /// Runs a test for its effect. A fixture that was set up is cleaned up even after an interrupt.
+    /// Runs a test natively for its side effects, such as setting up a fixture. A fixture that was set up is cleaned up even after an
+    /// interrupt.
     fn apply(&self, number: usize, lacks_fixture: bool, examination: &mut Examination) {
         let (tests, test) = (&self.suite.tests, &self.suite.tests[number]);
         let cleans_up = |setup: &usize| {
@@ -420,7 +422,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Measures a test's concurrency coverage in one further run, which the price does not cover.
+    /// Measures a test's concurrency coverage in one further run, which is not charged to the suite's default budget.
     fn concurrency(&self, test: &Test, options: &Options, modules: &[Module]) -> Option<Concurrency> {
         let limit = options.limit.unwrap_or(crate::session::hunt::TEST_TIMEOUT);
         let stage = Stage::new(test.program.clone(), options.stage(limit)).ok()?;
@@ -454,14 +456,14 @@ impl<'a> Runner<'a> {
         Some(continuation)
     }
 
-    /// The sites of a test's executable. For a large one this takes seconds, so one worker reads them for all tests, and
-    /// no test's budget pays for it.
+    /// The index of the instrumented sites in a test's executable. Reading a large one takes seconds, so one worker reads it for all tests,
+    /// and no test's budget is charged for that.
     fn sites(&self, test: &Test, modules: &[Module]) -> Arc<SiteIndex> {
         let cell = lock(&self.sites).entry(test.program.file.clone()).or_default().clone();
         cell.get_or_init(|| SiteIndex::read(modules).into()).clone()
     }
 
-    /// The options of one test's hunt, with this many tests in `later` waves.
+    /// Builds the options of one test's hunt. `later` is the number of tests in later waves, which also need part of the remaining time.
     fn options(&self, turn: Turn, later: usize, settings: &Settings) -> Options {
         let (tests, test) = (&self.suite.tests, &self.suite.tests[turn.test]);
         let shares = (turn.unfinished + later)

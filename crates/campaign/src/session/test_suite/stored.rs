@@ -1,4 +1,4 @@
-//! One report of everything that a store holds.
+//! Builds one report from all results that a store holds.
 
 use super::{as_input, name_tests};
 use crate::findings::{bad_end, merge};
@@ -84,7 +84,8 @@ pub fn note_suite(store: &Store, report: &mut Report) -> Result<(), StoreError> 
     Ok(())
 }
 
-/// The programs and inputs of the tests that have had their share of a price. Their hunts alone would be called incomplete.
+/// The program and input hashes of the tests that have used up their share of the default budget. Such a test counts as checked, although
+/// its hunt alone would be reported as incomplete.
 pub fn checked_inputs(store: &Store) -> Result<HashSet<(u64, u64)>, StoreError> {
     let tests = store.tests()?.into_iter();
     let checked = tests.filter(|test| !test.unfinished && matches!(test.result.status, TestStatus::Checked { .. }));
@@ -131,7 +132,7 @@ fn changed_file(test: &StoredTest) -> Option<&Path> {
     changed.map(|(file, _)| file)
 }
 
-/// The tests of suites, then the other hunts in the builds that count.
+/// The stored tests of suites, followed by the hunts made outside a suite in the current build of each executable.
 fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
     let mut tests = store.tests()?;
     let known: HashSet<_> = tests.iter().map(|test| (test.program, test.input)).collect();
@@ -177,7 +178,8 @@ fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
     Ok(tests)
 }
 
-/// Tests with the same command are distinguished by a variable that has their name.
+/// Whether `input` belongs to another test than `test`. Tests with the same command are told apart by an environment variable with their
+/// name.
 fn names_another_test(input: &Input, test: &TestResult) -> bool {
     let mut variables = input.chosen.variables.iter();
     variables.any(|(name, value)| name == TEST_NAME.as_bytes() && value.as_deref() != Some(test.name.as_bytes()))
@@ -201,7 +203,7 @@ fn outside_a_suite(input: &Input) -> StoredTest {
     }
 }
 
-/// The findings of a test. A hunt outside the suite may have added some. If any are lost, the test is unfinished.
+/// Reads the stored findings of a test, including any that a hunt outside the suite added. If some are lost, marks the test as unfinished.
 fn findings_of(store: &Store, test: &mut StoredTest) -> Result<Vec<Finding>, StoreError> {
     let mut findings = match test.input {
         Some(input) => store.checked_findings(test.program, input).or_else(|_| {

@@ -1,4 +1,4 @@
-//! Finds the records in the stores that a merge is given, and checks that they belong to one job.
+//! Finds the shard records in the stores that are to be merged, and checks that they belong to one job.
 
 use super::MergeError;
 use crate::shard::Shard;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug)]
 pub(super) struct Attempt {
     pub store: PathBuf,
-    /// Its record.
+    /// The path of the record file that this run of the shard wrote.
     pub file: PathBuf,
     pub header: Header,
     /// Whether the store's database is undamaged.
@@ -27,7 +27,7 @@ impl Attempt {
     }
 }
 
-/// The job, its attempts by shard with the best one first, and what could not be used.
+/// Reads the `named` stores. Returns their job, its attempts sorted by shard with the best first, and notices about unusable stores.
 pub(super) fn find(named: &[PathBuf]) -> Result<(Job, Vec<Attempt>, Vec<ShardNotice>), MergeError> {
     let stores = named.iter().flat_map(|path| expand(path));
     let stores: BTreeMap<PathBuf, PathBuf> = stores
@@ -56,7 +56,7 @@ pub(super) fn find(named: &[PathBuf]) -> Result<(Job, Vec<Attempt>, Vec<ShardNot
     Ok((first.header.job.clone(), attempts, notices))
 }
 
-/// Makes each launched test a shard of one job.
+/// Combines tests that an external harness launched separately into one job, with one shard for each test.
 fn join_launched(attempts: &mut [Attempt]) {
     let names: BTreeSet<String> = attempts
         .iter()
@@ -87,7 +87,7 @@ fn is_store(path: &Path) -> bool {
     Store::exists(path) || !record::files(path).is_empty()
 }
 
-/// A store, or the stores that a directory holds.
+/// Expands a path into stores: the path itself if it is a store, or else the stores in or below that directory.
 fn expand(path: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let inside: Vec<PathBuf> = entries

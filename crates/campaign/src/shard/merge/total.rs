@@ -15,30 +15,30 @@ use deadheat_report::test_result::TestResult;
 use deadheat_report::{Finding, Notice, Remaining, Report, Trouble};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// The sum of the shards so far.
+/// The combined results of the shards that have been merged so far.
 pub(super) struct Total {
     job: Job,
     program: document::Program,
     /// The shards whose tests and figures are counted.
     counted: BTreeSet<u32>,
-    /// Those of them whose store is undamaged.
+    /// The counted shards whose store is undamaged.
     present: BTreeSet<u32>,
     failed: usize,
     interrupted: bool,
-    /// By fingerprint.
+    /// The merged findings, by fingerprint.
     findings: BTreeMap<String, Finding>,
     /// For each warning of a scan, whether no shard is confident of it, and its best position in a shard's report.
     ranks: HashMap<String, (bool, usize)>,
     /// The ids of proven findings whose runs were lost with a damaged store.
     without_run: Vec<String>,
-    /// By the launched test that they belong to, if any, and their position.
+    /// The test results, keyed by the shard number of their externally launched test (or 0) and their position in the suite.
     tests: BTreeMap<(u32, usize), TestResult>,
     stored_tests: Vec<StoredTest>,
-    /// For each name of a test, the launched tests that use it.
+    /// For each test name, the shard numbers of the externally launched tests that use it.
     launches: HashMap<String, Vec<u32>>,
     stats: Stats,
     own_notices: Vec<Notice>,
-    /// The shards' notices by their text: the position of the first, and the shards that have it.
+    /// The shards' notices by their text, each with the position of its first occurrence and the shards that have it.
     notices: HashMap<String, (usize, Notice, Vec<u32>)>,
     conditional: BTreeSet<String>,
 }
@@ -66,7 +66,7 @@ impl Total {
         }
     }
 
-    /// Adds an attempt; `store` gives the findings of hunts their ids. Returns whether its record could be read.
+    /// Adds the results of one run of a shard. `store` assigns ids to the findings of hunts. Returns whether the record could be read.
     pub fn add(&mut self, attempt: &Attempt, store: Option<&Store>) -> Result<bool, StoreError> {
         let mut body = match record::body(&attempt.file) {
             Ok(body) => body,
@@ -116,7 +116,7 @@ impl Total {
         Ok(true)
     }
 
-    /// Launched tests know nothing of each other, so two may have one name. The second becomes `NAME #2`.
+    /// Makes test names unique: separately launched tests may have the same name, and the second then becomes `NAME #2`.
     fn number_equal_names(&mut self, launch: u32, body: &mut Body<'_>) {
         let report = body.report.to_mut();
         let stored = body.tests.iter_mut().map(|test| &mut test.result);
@@ -133,7 +133,7 @@ impl Total {
         }
     }
 
-    /// Takes the tests, figures and notices of a shard's best attempt.
+    /// Adds the tests, statistics and notices of a shard's best attempt to the totals.
     fn count(&mut self, attempt: &Attempt, body: Body<'_>) {
         let (header, report) = (&attempt.header, body.report.into_owned());
         let index = header.shard.index;
@@ -178,7 +178,7 @@ impl Total {
         }
     }
 
-    /// The result, and the tests for the merged store.
+    /// Returns the result of the merge, and the test results to write to the merged store.
     pub fn finish(mut self) -> (Merged, Vec<StoredTest>) {
         let work = self.job.work;
         let notices = self.all_notices();
@@ -234,7 +234,8 @@ impl Total {
         (Merged { work, hunt }, self.stored_tests)
     }
 
-    /// The merge's own notices, then each of the shards' once. Counts of single slices or lists name their shards.
+    /// The merge's own notices, followed by each distinct notice of the shards. One that concerns only some shards' files or inputs names
+    /// those shards.
     fn all_notices(&mut self) -> Vec<Notice> {
         let mut notices = std::mem::take(&mut self.own_notices);
         let (work, count) = (self.job.work, self.job.count);
