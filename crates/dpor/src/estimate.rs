@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Descent {
-    /// The branch that it has reached.
+    /// The number of the frontier branch that this random descent has reached.
     number: u64,
-    /// How many branches that one stands for.
+    /// The estimated number of branches that the descent's current branch represents.
     weight: f64,
-    /// Its estimate so far.
+    /// The descent's estimate of the number of executions so far.
     total: f64,
 }
 
@@ -38,7 +38,7 @@ impl Estimator {
         (self.random % bound.max(1) as u64) as usize
     }
 
-    /// The branches at which descents stand, after new ones were started until there are `count`.
+    /// Starts new random descents until there are `count`, and returns the numbers of the branches that the descents have reached.
     pub fn next(&mut self, frontier: &Frontier, executions: u64, count: usize) -> Vec<u64> {
         self.descents.retain(|descent| frontier.get(descent.number).is_some());
         while self.descents.len() < count
@@ -50,7 +50,7 @@ impl Estimator {
         self.descents.iter().map(|descent| descent.number).collect()
     }
 
-    /// A branch has had its run, which may have been an execution, and has these children.
+    /// Moves the descents at branch `number`, which has just been run, to random children. `is_execution` says whether that run counts.
     pub fn expanded(&mut self, number: u64, is_execution: bool, children: &[u64]) {
         for mut descent in Vec::from_iter(self.descents.extract_if(.., |descent| descent.number == number)) {
             descent.total += if is_execution { descent.weight } else { 0.0 };
@@ -68,7 +68,7 @@ impl Estimator {
         }
     }
 
-    /// The mean of all descents. Those under way count with what they have reached.
+    /// The estimated number of executions: the mean over all descents. Unfinished descents count with what they have reached.
     pub fn total(&self) -> u64 {
         let running: f64 = self.descents.iter().map(|descent| descent.total + descent.weight).sum();
         ((self.ended.0 + running) / (f64::from(self.ended.1) + self.descents.len() as f64).max(1.0)) as u64

@@ -1,4 +1,4 @@
-//! The state of a search. It can be stored at any time, since a branch stays in the frontier until its result is applied.
+//! The state of an exhaustive search. It can be stored at any time, since a branch stays in the frontier until its result is applied.
 
 use crate::estimate::Estimator;
 use crate::frontier::{Branch, Frontier};
@@ -8,33 +8,33 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// The jobs of a batch, at least and at most. In between they are an eighth of the runs so far.
+/// The minimum and maximum number of jobs in a batch. Between these limits, the size is an eighth of the runs so far.
 const BATCH: (u64, u64) = (8, 256);
-/// One of this many jobs follows a random descent.
+/// One in this many jobs follows a random descent, which serves to estimate the number of executions.
 const JOBS_PER_DESCENT: usize = 4;
-/// Shards search alike until the frontier has this many branches for each of them.
+/// All shards make the same runs until the frontier has this many branches for each shard. Then they split it.
 const BRANCHES_PER_SHARD: usize = 64;
 
-/// Aims are taken from this many first runs.
+/// The number of initial runs whose logs are searched for aims: targeted runs that let an access see an intermediate value.
 const RUNS_WITH_AIMS: u64 = 32;
 
 /// One of several processes that share a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// Its number, from 0.
+    /// The number of this shard, from 0.
     pub index: u32,
-    /// How many there are.
+    /// The total number of shards.
     pub count: u32,
 }
 
 /// How far a search has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The different executions so far. A shard counts those that all shards make only if it is the first.
+    /// The number of distinct executions so far. Those that all shards make are counted only by the first shard.
     pub executions: u64,
-    /// The runs that they took.
+    /// The number of runs that the enumeration has made, including those that gave no new execution.
     pub runs: u64,
-    /// The further runs from [`Explorer::aimed_jobs`].
+    /// The number of additional, targeted runs from [`Explorer::aimed_jobs`].
     pub aimed_runs: u64,
     /// The estimated number of all executions.
     pub estimate: u64,
@@ -42,15 +42,15 @@ pub struct Progress {
     pub is_finished: bool,
     /// All executions with at most this many preemptions were made.
     pub preemptions: Option<u32>,
-    /// The runs that did not follow their scripts. The executions below them are missing.
+    /// The number of runs that did not follow their scripts. The executions that would have been derived from them are missing.
     pub diverged: u64,
-    /// The runs that failed or had a race.
+    /// The number of runs that failed or had a race.
     pub failed: u64,
-    /// What ended the search.
+    /// The reason why the search gave up, if it did.
     pub obstacle: Option<Obstacle>,
-    /// The places that are taken as waits.
+    /// The number of call stacks whose operations are treated as spin loops that wait for another thread.
     pub spin_loops: u32,
-    /// See [`Reached`].
+    /// The fixed bounds of the search that have left out executions.
     pub reached: Reached,
 }
 
@@ -61,22 +61,22 @@ impl Progress {
     }
 }
 
-/// See the module.
+/// The state of an exhaustive search over a program's executions. It hands out jobs, takes their results, and can be stored at any time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Explorer {
     bounds: Bounds,
     seed: u64,
-    /// None once the frontier is split.
+    /// This process's shard of the search. `None` if the search is not sharded, or once the frontier has been split among the shards.
     shard: Option<Shard>,
     knowledge: Arc<Knowledge>,
     frontier: Frontier,
     /// The branches of the current batch that have no result yet.
     batch: VecDeque<u64>,
-    /// What was known when that batch began.
+    /// What was known about the program's code when the current batch began.
     batch_knowledge: Arc<Knowledge>,
     estimator: Estimator,
     counts: Counts,
-    /// The aims that have had their runs, and then those that wait, each with whether its access is a load.
+    /// The targeted runs (aims): first the `aimed_runs` that were made, then the pending ones. The flag says whether the access is a load.
     aims: Vec<(bool, Aim)>,
     aimed_runs: usize,
 }
@@ -87,7 +87,7 @@ struct Counts {
     runs: u64,
     diverged: u64,
     failed: u64,
-    /// The fewest preemptions below a branch that diverged.
+    /// The lowest preemption bound of any branch whose run diverged from its script, so that its executions were lost.
     lost_preemptions: Option<u32>,
     obstacle: Option<Obstacle>,
     reached: Reached,
@@ -113,7 +113,7 @@ impl Explorer {
         }
     }
 
-    /// The same for a program of which other searches have learned something.
+    /// A new, unsharded search that starts with what earlier searches have learned about the same program.
     pub fn after(lessons: &Lessons, bounds: Bounds, seed: u64) -> Explorer {
         Explorer {
             knowledge: lessons.0.clone(),
@@ -121,7 +121,7 @@ impl Explorer {
         }
     }
 
-    /// What this search has learned.
+    /// What this search has learned about the program's code, for use in searches with other inputs.
     pub fn lessons(&self) -> Lessons {
         Lessons(self.knowledge.clone())
     }
@@ -164,7 +164,8 @@ impl Explorer {
         aims.map(|(_, aim)| self.job_with(*aim)).collect()
     }
 
-    /// A job with this aim. It is no part of the enumeration.
+    /// A job for a targeted run in which an access directly follows another thread's write, as `aim` says. It is no part of the
+    /// enumeration.
     pub fn job_with(&self, aim: Aim) -> Job {
         Job {
             number: 0,
@@ -199,7 +200,7 @@ impl Explorer {
         }
     }
 
-    /// Takes in the result of a job.
+    /// Updates the search with the result of a job: counts the run, and adds the new branches to the frontier.
     pub fn apply(&mut self, job: &Job, expansion: &Expansion) {
         self.counts.failed += u64::from(expansion.has_failed);
         if job.aim.is_some() {
@@ -261,7 +262,8 @@ impl Explorer {
         }
     }
 
-    /// Starts again with other roles. After the frontier was split, the other shards do not know them, so this one searches alone.
+    /// Restarts the search with new roles for these call stacks. If the frontier was already split, the other shards do not know the new
+    /// roles, so this shard searches alone.
     fn restart(&mut self, roles: &[(u32, Role)]) {
         let known = &mut Arc::make_mut(&mut self.knowledge).roles;
         if roles

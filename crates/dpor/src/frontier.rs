@@ -1,30 +1,30 @@
-//! The graphs that wait for their runs.
+//! The frontier of the exhaustive search: the partial execution graphs that still need a run.
 
 use crate::graph::Graph;
 use crate::revisit::Position;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Beyond this many bytes the search goes depth first, which adds few graphs.
+/// When the frontier's encoded graphs exceed this many bytes, the search goes depth first, which adds few graphs.
 const MAX_BYTES: usize = 32 << 20;
 
-/// About what an encoded node takes.
+/// The approximate size in bytes of an encoded graph node.
 const BYTES_PER_NODE: usize = 20;
 
-/// A graph that waits for its run. It shares nothing with others, so it can be stored or given to a shard.
+/// A partial execution graph that still needs a run. It shares nothing with others, so it can be stored or given to a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Branch {
     /// The encoded graph.
     pub bytes: Vec<u8>,
-    /// No execution below it has fewer preemptions.
+    /// A lower bound on the preemptions of all executions that are derived from this branch.
     pub preemptions: u32,
-    /// Its distance from the first run.
+    /// The depth of this branch in the search tree, whose root is the first run.
     pub depth: u32,
-    /// The key of the spurious event that it adds to its parent.
+    /// The key (call stack hash) of the spurious wake-up or failure that this branch adds to its parent, if it adds one.
     pub spurious_at: Option<u32>,
-    /// Its run only finds out whether a loop ends by itself.
+    /// The run of this branch only tests whether a loop ends by itself.
     pub is_probe: bool,
-    /// An earlier run of this graph has added its alternatives up to here.
+    /// If an earlier run of this graph has added only some of its alternatives, the position from which to add the rest.
     pub rest: Option<Position>,
 }
 
@@ -43,11 +43,11 @@ impl Branch {
     }
 }
 
-/// The branches by number, which is the order of their discovery.
+/// The branches that still need a run, numbered in the order of their discovery.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Frontier {
     branches: BTreeMap<u64, Branch>,
-    /// Their preemptions, depths and numbers.
+    /// The preemption bound, depth and number of each branch, sorted in the order in which the branches are run.
     queue: std::collections::BTreeSet<(u32, u32, u64)>,
     bytes: usize,
     next: u64,
@@ -86,7 +86,7 @@ impl Frontier {
         }
     }
 
-    /// The numbers of the branches that are next.
+    /// The numbers of the next `count` branches to run: those with the fewest preemptions, or the newest if the frontier is too large.
     pub fn first(&self, count: usize) -> Vec<u64> {
         match self.bytes > MAX_BYTES {
             true => self.branches.keys().rev().take(count).copied().collect(),
@@ -99,7 +99,7 @@ impl Frontier {
         self.branches.keys().nth(position).copied()
     }
 
-    /// No execution that is left has fewer preemptions.
+    /// A lower bound on the preemptions of all remaining executions, or `None` if the frontier is empty.
     pub fn fewest_preemptions(&self) -> Option<u32> {
         self.queue.first().map(|entry| entry.0)
     }

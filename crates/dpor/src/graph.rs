@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 /// The index of a node. Nodes stand in the order in which the search added them, which respects program order.
 pub type Id = u32;
 
-/// What the read part of an access leads to.
+/// What follows the read part of an access: nothing, a write, or a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Reads,
     /// A write part follows.
     Writes,
-    /// Only a run can tell.
+    /// Only a run can show whether a write part follows.
     Unknown,
     /// The thread waits. The node is never executed; it only makes the thread's next attempt read a later write.
     Blocked,
@@ -23,14 +23,14 @@ pub enum Outcome {
 pub struct Read {
     pub location: u32,
     pub operation: Operation,
-    /// If it writes, and if it does not.
+    /// The memory ordering of the access if it writes (index 0), and if it does not (index 1).
     pub orders: [MemoryOrder; 2],
     pub is_strict: bool,
-    /// None for the initial value.
+    /// The write that this read reads from, or `None` for the initial value.
     pub source: Option<Id>,
     pub outcome: Outcome,
     pub found: Option<u64>,
-    /// `previous` is an [`Id`].
+    /// Set if the read repeats one from the last iteration of a loop that changed nothing. Here `previous` is a node's [`Id`].
     pub repeat: Option<Repeat>,
 }
 
@@ -39,10 +39,10 @@ pub struct Write {
     pub location: u32,
     pub order: MemoryOrder,
     pub is_strict: bool,
-    /// It belongs to the read before it in program order.
+    /// This is the write part of a read-modify-write, whose read part precedes it in program order.
     pub is_update: bool,
     pub value: Option<u64>,
-    /// Writes to a location are ordered by this. It is even and positive, so that a new write fits between any two.
+    /// The write's rank in the modification order of its location. It is even and positive, so that a new write fits between any two.
     pub rank: u32,
 }
 
@@ -85,7 +85,7 @@ impl Read {
         }
     }
 
-    /// The same operation with another source, whose value may be unknown.
+    /// A copy of this read that reads from `source` and finds the value `found`, if known. The outcome is predicted from that value.
     pub fn reading(&self, source: Option<Id>, found: Option<u64>) -> Read {
         let is_same = found.zip(self.found).map(|(new, old)| new == old);
         let outcome = match (self.operation, found) {
@@ -108,7 +108,7 @@ impl Read {
         }
     }
 
-    /// The value of its write part, if that follows from what it found.
+    /// The value that the write part of this access stores, if it can be derived from the value that was read.
     fn written(&self) -> Option<u64> {
         match self.operation {
             Operation::Primitive(primitive) => match primitive.effect(self.found?) {
@@ -135,7 +135,7 @@ impl Node {
         }
     }
 
-    /// Whether a run logs an event for it. The two parts of a read-modify-write are one event.
+    /// Whether a run logs a separate event for this node. The two parts of a read-modify-write are one event.
     pub fn is_event(&self) -> bool {
         match &self.kind {
             Kind::Read(read) => read.outcome != Outcome::Blocked,
@@ -173,7 +173,7 @@ impl Graph {
         0..self.nodes.len() as Id
     }
 
-    /// The rank of a write; 0 for the initial value.
+    /// The rank of a write in the modification order of its location; 0 for the initial value.
     pub fn rank(&self, write: Option<Id>) -> u32 {
         write.and_then(|id| self[id].write()).map_or(0, |write| write.rank)
     }
@@ -206,7 +206,7 @@ impl Graph {
         }
     }
 
-    /// Appends the write part of a read, and returns it.
+    /// Appends the write part of the read-modify-write whose read part is `id`, and returns the new node's id.
     pub fn complete(&mut self, id: Id) -> Id {
         let Kind::Read(read) = &mut self[id].kind else {
             return id;

@@ -10,17 +10,18 @@ pub struct Index<'a> {
     pub threads: Lists,
     /// The position of each node in its thread.
     pub positions: Vec<u32>,
-    /// The node before each one: in its thread, or the creation of its thread.
+    /// For each node, its predecessor in its thread. For a thread's first node, the node that created the thread.
     pub previous: Vec<Option<Id>>,
     /// The writes of each location, in modification order.
     pub writes: Lists,
     /// The reads of each location that are executed, by the rank of their source.
     pub reads: Lists,
-    /// See [`Graph::place`]; 0 for a node without one.
+    /// For each node, its position in coherence order as [`Graph::place`] gives it; 0 for a node that is no access.
     pub places: Vec<u32>,
     /// The changes of reference counts, by location.
     counts: Vec<(u32, Id)>,
-    /// For a follower, the scheduled node that it belongs to. For that node, its last follower. Otherwise the node itself.
+    /// Links the nodes that are executed in one step: a scheduled node and its *followers*. For a follower, the entry is the scheduled
+    /// node. For that node, it is its last follower. Otherwise it is the node itself.
     partners: Vec<Id>,
 }
 
@@ -77,7 +78,7 @@ impl<'a> Index<'a> {
         }
     }
 
-    /// The node with which this one is executed.
+    /// The scheduled node that begins the step in which node `id` is executed. That is `id` itself unless it is a follower.
     pub fn leader(&self, id: Id) -> Id {
         self.partners[id as usize].min(id)
     }
@@ -99,7 +100,7 @@ impl<'a> Index<'a> {
         counts.take_while(move |count| count.0 == location).map(|count| count.1)
     }
 
-    /// Those that are decrements, other than the last.
+    /// The decrements of the reference count at a location, except the last one, which releases the object.
     pub fn decrements(&self, location: u32) -> impl Iterator<Item = Id> {
         let is_down = |id: &Id| matches!(self.graph[*id].kind, Kind::Count(_, CountChange::Down));
         self.counts(location).filter(is_down)
@@ -166,7 +167,7 @@ impl<'a> Index<'a> {
     }
 }
 
-/// A set of nodes that contains the causes of each: its length in each thread.
+/// A causally closed set of graph nodes, represented by the number of nodes that it has of each thread.
 pub struct Prefix(pub Vec<u32>);
 
 impl std::ops::Deref for Prefix {

@@ -1,4 +1,4 @@
-//! One run of the search: its script, and what its log leads to. Jobs are independent, so any thread can do that work.
+//! One run of the exhaustive search: its script, and the analysis of its log. Jobs are independent, so any thread can do that work.
 
 use crate::consistency::is_consistent;
 use crate::frontier::Branch;
@@ -14,16 +14,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The passes over a log that make its graph, and the visits of a node that take one unit of cost.
+/// For cost accounting: building the execution graph of a run counts as this many passes over its log.
 const PASSES_PER_RUN: u64 = 64;
 const VISITS_PER_COST: u64 = 40;
 
-/// Which executions are enumerated.
+/// The bounds that decide which executions the exhaustive search enumerates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bounds {
     /// The memory model.
     pub model: MemoryModel,
-    /// The most spurious wake-ups, spurious failures and early timeouts of one execution.
+    /// The maximum number of spurious wake-ups, spurious failures and early timeouts in one execution.
     pub spurious: u32,
 }
 
@@ -32,7 +32,7 @@ pub struct Bounds {
 pub struct Reached {
     /// A timeout was too long to expire while other threads could run.
     pub long_timeout: bool,
-    /// A loop that is no wait could have missed a store more often.
+    /// A loop that is not a known spin wait could have read a stale value in more iterations than the search allows.
     pub stale_rounds: bool,
 }
 
@@ -40,9 +40,9 @@ pub struct Reached {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Knowledge {
     pub roles: BTreeMap<u32, Role>,
-    /// See [`loops::retried`].
+    /// The keys (call stack hashes) of spurious events after which the thread only tries again, as found by [`loops::retried`].
     pub retried: BTreeSet<u32>,
-    /// See [`loops::probe`].
+    /// The loops that [`loops::probe`] has chosen for a test of whether they end by themselves, as their key and iteration count.
     pub probed: BTreeSet<(u32, u32)>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Knowledge {
 pub struct Lessons(pub(crate) Arc<Knowledge>);
 
 impl Lessons {
-    /// Adds those of a later search.
+    /// Adds what a later search has learned about the program.
     pub fn add(&mut self, later: &Lessons) {
         let own = Arc::make_mut(&mut self.0);
         own.roles.extend(&later.0.roles);
@@ -59,12 +59,12 @@ impl Lessons {
     }
 }
 
-/// See the module.
+/// One run of the exhaustive search. It gives the script that the run follows, and derives the next branches from the run's log.
 #[derive(Clone, Debug, Serialize)]
 pub struct Job {
     pub(crate) number: u64,
     pub(crate) branch: Branch,
-    /// With an aim, the branch is empty and the run is no part of the enumeration.
+    /// Set for a targeted run that lets an access see an intermediate value. The branch is then empty, and no part of the enumeration.
     pub(crate) aim: Option<Aim>,
     pub(crate) seeks_aims: bool,
     pub(crate) bounds: Bounds,
@@ -75,11 +75,12 @@ pub struct Job {
 pub(crate) enum Status {
     /// The run was a new execution.
     Executed,
-    /// It only showed that a compare-exchange writes, was a probe, or repeated an execution for its further branches.
+    /// The run was no new execution. It only showed that a compare-exchange writes, tested whether a loop ends, or repeated an execution to
+    /// find its remaining branches.
     Auxiliary,
     #[default]
     Diverged,
-    /// These keys have other roles than the run took them for, so the search must start again.
+    /// The call stacks with these keys have other roles than the run assumed, so the search must start again.
     Reclassified(Vec<(u32, Role)>),
     Obstacle(Obstacle),
 }
@@ -87,11 +88,11 @@ pub(crate) enum Status {
 /// The result of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expansion {
-    /// The roles of the keys that were new to the run. The caller fills them in.
+    /// The roles of the call stacks (by key) that the run's script did not know. The caller fills them in.
     pub roles: Vec<(u32, Role)>,
     /// The run failed, or had a race. The caller sets it.
     pub has_failed: bool,
-    /// The cost of this analysis.
+    /// The cost of analysing the run's log.
     pub cost: Cost,
     pub(crate) status: Status,
     pub(crate) branches: Vec<Branch>,
@@ -109,7 +110,7 @@ impl Expansion {
 }
 
 impl Job {
-    /// What the run is to do.
+    /// The script that this job's run must follow.
     pub fn script(&self) -> Script {
         let graph = self.branch.graph();
         // A read that may write must come after the other reads of its source.
@@ -129,7 +130,7 @@ impl Job {
         }
     }
 
-    /// The result of a run with this log.
+    /// Analyses the log of this job's run, and returns its status and the new branches of the search.
     pub fn expand(&self, log: &Log) -> Expansion {
         let mut expansion = Expansion::default();
         if self.seeks_aims {
@@ -250,7 +251,7 @@ fn is_before(index: &Index<'_>, earlier: Id, later: Id) -> bool {
     index.contains(&index.prefix(index.previous[later as usize]), earlier)
 }
 
-/// The keys that change a reference count which another thread accesses at the same time. Their order matters after all.
+/// The keys (call stack hashes) of the changes to reference counts that another thread accesses concurrently, so that their order matters.
 fn observed_counts(index: &Index<'_>) -> BTreeSet<u32> {
     let mut keys = BTreeSet::new();
     for (location, reads) in (0..).zip(index.reads.iter()) {
@@ -282,7 +283,7 @@ fn shared_dummies<'a>(index: &'a Index<'_>) -> impl Iterator<Item = u32> + 'a {
     fences.filter(is_shared).map(move |fence| graph[fence].key)
 }
 
-/// Whether an access overlaps a location of another size, and does not come after all uses of that.
+/// Whether an access overlaps a location of another size, and is not ordered after all uses of that location.
 fn has_mixed_sizes(index: &Index<'_>, merged: &Merged, log: &Log) -> bool {
     log.overlaps.iter().any(|&(event, location)| {
         let Some(Some(id)) = merged.ids.get(event as usize) else {

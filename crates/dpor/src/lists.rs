@@ -4,7 +4,7 @@ use crate::graph::Id;
 
 /// Numbered lists of nodes, in one allocation.
 pub struct Lists {
-    /// The end of each list, and then the nodes.
+    /// The end offset of each list, followed by the nodes of all lists.
     entries: Vec<u32>,
     count: usize,
 }
@@ -65,5 +65,5 @@ impl std::ops::Index<usize> for Lists {
     }
 }
 
-/// Stands for the list of a node that is in none.
+/// The list number of a node that belongs to no list.
 pub const NO_LIST: u32 = u32::MAX;

@@ -1,4 +1,4 @@
-//! Loops whose rounds change nothing, which would give endlessly many executions.
+//! Handles loops whose iterations (rounds) change nothing, which would give infinitely many executions.
 //!
 //! A loop is unrolled like any other code until a run shows that it does not end by itself. Then it is a *wait*, and a round that
 //! would repeat the last one is left out. Likewise a spurious event is tried once at each place, and everywhere only if the code does
@@ -9,30 +9,30 @@ use crate::index::Index;
 use deadheat_model::execution::{ChoiceKind, Operation, Primitive};
 use std::collections::BTreeSet;
 
-/// A loop misses a store that precedes it at most this many times in a row.
+/// The maximum number of consecutive loop iterations that may read a stale value although a newer store precedes them.
 const MAX_STALE_ROUNDS: usize = 3;
 
-/// The reads of the earlier rounds that found the same value, newest first.
+/// The reads in earlier iterations of the loop that found the same value as `read`, newest first.
 fn equal_rounds<'a>(graph: &'a Graph, read: &'a Read) -> impl Iterator<Item = Id> + 'a {
     let previous = |read: &Read| read.repeat.map(|repeat| repeat.previous);
     let all = std::iter::successors(previous(read), move |id| previous(graph[*id].read()?));
     all.take_while(|id| read.found.is_some() && graph[*id].read().is_some_and(|other| other.found == read.found))
 }
 
-/// The reads of a thread from this node on.
+/// The reads of the thread of node `first`, from that node on.
 fn reads_from<'a>(index: &'a Index<'_>, first: Id) -> impl Iterator<Item = &'a Read> {
     let nodes = &index.threads[index.graph[first].thread as usize][index.positions[first as usize] as usize..];
     nodes.iter().filter_map(|id| index.graph[*id].read())
 }
 
-/// Whether the newest write that `is_there` has another value than the read found.
+/// Whether the newest write to the read's location that satisfies `is_there` has another value than the read found.
 fn is_outdated(index: &Index<'_>, read: &Read, is_there: impl Fn(Id) -> bool) -> bool {
     let later = index.writes_after(read.location, index.graph.rank(read.source));
     let newest = later.iter().copied().rfind(|write| is_there(*write));
     newest.is_some() && index.graph.value(read.location, newest) != read.found
 }
 
-/// Whether node `id` would only repeat its loop if it were this read.
+/// Whether replacing node `id` by `read` would only repeat an iteration of its loop, so that the search can leave it out.
 pub fn is_idle(index: &Index<'_>, id: Id, read: &Read) -> bool {
     let rounds = equal_rounds(index.graph, read).count();
     let Some(repeat) = read.repeat.filter(|_| rounds > 0) else {
@@ -50,8 +50,8 @@ pub fn is_idle(index: &Index<'_>, id: Id, read: &Read) -> bool {
     }
 }
 
-/// A loop that has repeated a round, as its key and its rounds, and the graph after which its thread can run on alone.
-/// Each loop is `probed` after 1, 2, 4 and so on rounds.
+/// Finds a loop that has repeated an iteration, to test whether it ends by itself. Returns its key and iteration count, and the graph after
+/// which its thread can run on alone. Each loop is tested after 1, 2, 4 and so on iterations; `probed` has the earlier tests.
 pub fn probe(index: &Index<'_>, probed: &BTreeSet<(u32, u32)>) -> Option<((u32, u32), Graph)> {
     let graph = index.graph;
     graph.ids().find_map(|id| {
@@ -73,7 +73,7 @@ pub fn probe(index: &Index<'_>, probed: &BTreeSet<(u32, u32)>) -> Option<((u32, 
     })
 }
 
-/// The keys of the spurious events after which the thread came back to the same place, and changed nothing on its way.
+/// The keys (call stack hashes) of the spurious events after which the thread came back to the same place without changing anything.
 pub fn retried(index: &Index<'_>) -> Vec<u32> {
     let graph = index.graph;
     let is_spurious = |id: &Id| {

@@ -7,7 +7,7 @@ use crate::graph::{Graph, Id, Kind, Node, Outcome, Read, Write};
 use crate::index::Index;
 use deadheat_model::execution::{Access, Action, Event, Log, Operation, Repeat};
 
-/// The event of each node of a graph, as far as the run has one, and the number that the run gave each thread.
+/// Maps each node of a graph to its event in a run's log, if there is one, and each thread to the number that the run gave it.
 pub struct Matching {
     pub events: Vec<Option<u32>>,
     threads: Vec<Option<u32>>,
@@ -51,7 +51,7 @@ fn access(event: &Event) -> Option<&Access> {
     }
 }
 
-/// The nodes of each event: the first, and its write.
+/// For each event of a log, the ids of its first graph node and of its write node.
 struct Ids(Vec<[Option<Id>; 2]>);
 
 impl Ids {
@@ -118,11 +118,11 @@ impl Ids {
 /// A graph with all events of a run.
 pub struct Merged {
     pub graph: Graph,
-    /// The first node of each event.
+    /// For each event of the run's log, the id of its first node in the graph.
     pub ids: Vec<Option<Id>>,
 }
 
-/// None if the run did not follow the graph.
+/// Extends the graph `old` by the other events of a run's log. Returns `None` if the run did not follow the graph.
 pub fn merge(old: &Graph, log: &Log, matching: &Matching) -> Option<Merged> {
     let mut ids = Ids(vec![[None; 2]; log.events.len()]);
     // The event of each node, and whether the node is a write. A blocked read has none.
@@ -218,7 +218,7 @@ fn set_ranks_and_values(graph: &mut Graph, log: &Log, ids: &Ids) -> Option<()> {
     Some(())
 }
 
-/// Checks that the old nodes are what they were, and carries over what only the old graph knows.
+/// Checks that the nodes of `old` are unchanged in `graph`, and copies over what only `old` records. Returns `None` if they differ.
 fn adopt(old: &Graph, graph: &mut Graph) -> Option<()> {
     let (mut locations, mut is_taken) = (vec![None; old.initial.len()], vec![false; graph.initial.len()]);
     let mut is_same_location = |old: u32, new: u32| match &mut locations[old as usize] {

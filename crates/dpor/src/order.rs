@@ -14,14 +14,14 @@ pub struct Edge {
     pub is_hard: bool,
 }
 
-/// The edges into each node.
+/// The ordering constraints between the nodes of an execution graph, grouped by target node.
 pub struct Edges {
     starts: Vec<u32>,
     edges: Vec<Edge>,
 }
 
 impl Edges {
-    /// Builds the edges from a list of targets and edges.
+    /// Builds the table from a list of pairs, each a target node and an edge into it.
     fn from_list(nodes: usize, list: Vec<(Id, Edge)>) -> Edges {
         let mut starts = vec![0; nodes + 1];
         list.iter().for_each(|(to, _)| starts[*to as usize] += 1);
@@ -40,7 +40,7 @@ impl Edges {
         Edges { starts, edges }
     }
 
-    /// The edges between threads. Program order is left to the sorting.
+    /// The ordering constraints between the threads of a graph. Program order is not included, since the topological sort keeps it.
     pub fn of(index: &Index<'_>, model: MemoryModel) -> Edges {
         let (graph, mut list) = (index.graph, Vec::with_capacity(2 * index.positions.len()));
         let mut add = |from: Id, to: Id, is_hard: bool| {
@@ -93,7 +93,7 @@ impl Edges {
         self.to(id).iter().all(is_met)
     }
 
-    /// An order of all nodes, and whether it breaks soft edges. None if the hard edges have a cycle.
+    /// A topological order of all nodes, and whether it breaks soft edges, which needs weak memory. `None` if the hard edges have a cycle.
     pub fn sort(&self, index: &Index<'_>) -> Option<(Vec<Id>, bool)> {
         let len = index.positions.len();
         let (mut done, mut order, mut is_weak) = (vec![0; index.threads.len()], Vec::with_capacity(len), false);
@@ -117,7 +117,8 @@ impl Edges {
         Some((order, is_weak))
     }
 
-    /// A node that lacks only soft edges. Stale reads are preferred to overtaking stores, and a node on a cycle to others.
+    /// Picks a node to execute next although soft edges into it are unmet, when no node is ready. It prefers a node on a cycle to others,
+    /// and a stale read to a store that overtakes another.
     fn breaks_cycle(&self, index: &Index<'_>, done: &[u32]) -> Option<Id> {
         let next = |thread: usize| index.threads[thread].get(done[thread] as usize).copied();
         let missing = |id: Id| self.to(id).iter().filter(|edge| !index.contains(done, edge.from));

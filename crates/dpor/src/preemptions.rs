@@ -1,4 +1,4 @@
-//! A lower bound on the preemptions of all executions below a graph.
+//! A lower bound on the preemptions of all executions that the search derives from a graph.
 //!
 //! No revisit deletes a fixed node or its causes, and deleting nodes from a schedule adds no preemption. So the cheapest schedule of
 //! that core is a bound. A store that is executed before an access that misses it counts as one preemption.
@@ -10,7 +10,7 @@ use deadheat_model::execution::{EXCLUSIVE, Effect, Operation, Timing};
 use deadheat_model::weak::MemoryModel;
 use rustc_hash::FxHashSet;
 
-/// The problem is NP-hard. After this many states the cost that is reached is the bound.
+/// The limit on states in the NP-hard search for the schedule with the fewest preemptions. The count reached by then is the lower bound.
 const MAX_STATES: usize = 512;
 
 pub fn lower_bound(graph: &Graph, model: MemoryModel) -> u32 {
@@ -38,7 +38,8 @@ fn may_block(index: &Index<'_>, id: Id) -> bool {
     blocks || node.read().is_some_and(|read| read.outcome == Outcome::Blocked) || index.positions[id as usize] == 0
 }
 
-/// A breadth-first search over the progress of all threads. Letting a thread run as far as it can never costs more.
+/// A lower bound on the preemptions that are needed to execute a graph, from a breadth-first search over the progress of all threads.
+/// Letting a thread run as far as it can never costs more.
 fn cheapest(index: &Index<'_>, edges: &Edges) -> u32 {
     let threads = index.threads.len();
     let next = |done: &[u32], thread: usize| index.threads[thread].get(done[thread] as usize).copied();

@@ -1,4 +1,4 @@
-//! The graphs that branch off at the nodes that a run has added.
+//! Derives the next branches of the search: the alternatives to the graph nodes that a run has added.
 //!
 //! A read may read an earlier write, and a store may come earlier in modification order (*forward* alternatives). A write may be read by
 //! an earlier read, whose successors are then deleted (a *backward revisit*). That is allowed only if every deleted node is *maximal*: it
@@ -16,10 +16,10 @@ use crate::order::Edges;
 use deadheat_model::execution::{ChoiceKind, CountChange};
 use std::collections::BTreeSet;
 
-/// The work of one run's analysis, in visits of a node: for each node of its graph, and at least.
+/// The work limit for analysing one run, in node visits for each node of its graph. The limit is at least `MIN_WORK`.
 const WORK_PER_NODE: u64 = 256;
 const MIN_WORK: u64 = 1 << 18;
-/// The passes over a graph that make a branch of it.
+/// For work accounting: turning a graph into a branch of the search counts as this many passes over it.
 const PASSES_PER_BRANCH: u64 = 16;
 
 /// A node, and the number of one of its alternatives.
@@ -28,14 +28,14 @@ pub type Position = (Id, u32);
 /// Collects the graphs that need a run.
 pub struct Branches<'a> {
     pub bounds: Bounds,
-    /// The keys of the spurious events that change nothing.
+    /// The keys (call stack hashes) of the spurious events after which the thread only tries again, so that they need no further branches.
     pub retried: &'a BTreeSet<u32>,
     pub found: Vec<Graph>,
-    /// A branch was left out because its loop would have missed a store too often.
+    /// A branch was left out because a loop in it would have read a stale value too many times in a row.
     pub limits_stale_rounds: bool,
-    /// The visits of nodes so far.
+    /// The number of node visits that the analysis has made so far.
     pub work: u64,
-    /// The alternatives before this one are left out, because an earlier run has added them.
+    /// The first alternative to add. Those before it are skipped, because an earlier run has added them.
     pub begin: Position,
     /// The first alternative that is left for a later run.
     pub end: Option<Position>,
@@ -44,7 +44,7 @@ pub struct Branches<'a> {
 }
 
 impl Branches<'_> {
-    /// Adds the branches at the nodes from `first` on. Returns false if one of them is not maximal.
+    /// Adds the alternatives to the nodes from `first` on. Returns false if one of these nodes is not maximal (what a run adds by default).
     pub fn of_run(&mut self, index: &Index<'_>, first: Id) -> bool {
         let graph = index.graph;
         let Some((order, _)) = Edges::of(index, self.bounds.model).sort(index) else {
@@ -87,7 +87,8 @@ impl Branches<'_> {
         true
     }
 
-    /// Does `add` for the next alternative, if that belongs to this run. What it leads to counts as a part of it.
+    /// Calls `add` for the next alternative, unless an earlier run has added it or the work limit leaves it to a later run. Alternatives
+    /// that `add` leads to count as part of this one.
     fn alternative(&mut self, add: impl FnOnce(&mut Self)) {
         let Some((position, max_work)) = self.cursor.take() else {
             return add(self);
@@ -131,12 +132,13 @@ impl Branches<'_> {
         self.found.push(graph);
     }
 
-    /// Adds the revisits by the last node of a graph, which is the write part of a read-modify-write.
+    /// Adds the graphs in which an earlier read reads from `write`, the last node of the graph and the write part of a read-modify-write.
     pub fn of_conflict(&mut self, graph: &Graph, write: Id) {
         self.revisits(&Index::of(graph), write, 0);
     }
 
-    /// `is_settled` says that all earlier read-modify-writes have their write parts before this node.
+    /// Adds the graphs in which the read `id` reads from another earlier write, whose rank is at least `oldest`. `is_settled` says that all
+    /// earlier read-modify-writes have their write parts before this node.
     fn other_sources(&mut self, index: &Index<'_>, id: Id, read: &Read, oldest: u32, is_settled: bool) {
         let graph = index.graph;
         let blocked = index.previous[id as usize].and_then(|previous| graph[previous].read());
@@ -167,7 +169,8 @@ impl Branches<'_> {
         }
     }
 
-    /// Adds the graph with its last node, a store, directly after each write whose rank is at least `oldest` and, with the next, below `end`.
+    /// Adds a graph for each other position of its last node, a store, in modification order: directly after each write whose rank is at
+    /// least `oldest` and whose successor's rank is below `end`.
     fn place_store(&mut self, mut graph: Graph, oldest: u32, end: u32) {
         let id = graph.ids().end - 1;
         let location = graph[id].write().map(|write| write.location);
@@ -275,13 +278,13 @@ impl Branches<'_> {
     }
 }
 
-/// The source of the read-modify-write whose write part this is.
+/// The write that a read-modify-write reads from, given its write part. The outer `None` means that `write` is no such part.
 fn source_of(index: &Index<'_>, write: Id) -> Option<Option<Id>> {
     index.graph[write].write().filter(|write| write.is_update)?;
     Some(index.graph[index.previous[write as usize]?].read()?.source)
 }
 
-/// The last write part that does not directly follow its read. It is the largest id if one is missing.
+/// The last write part of a read-modify-write that does not directly follow its read in the graph. `Id::MAX` if a write part is missing.
 fn last_split_update(index: &Index<'_>) -> Id {
     let graph = index.graph;
     let is_split = |id: &Id| {
@@ -293,8 +296,8 @@ fn last_split_update(index: &Index<'_>) -> Id {
     }
 }
 
-/// Whether a node, if it were this read, would conflict with another read-modify-write and could revisit nothing. Most other sources
-/// of a lock are like that, and it shows without a copy of the graph.
+/// Whether replacing node `id` by `read` would conflict with another read-modify-write and allow no backward revisit. That holds for most
+/// alternative sources of a lock operation, and can be seen without copying the graph.
 fn is_futile(index: &Index<'_>, id: Id, read: &Read) -> bool {
     let graph = index.graph;
     let next = index.writes_after(read.location, graph.rank(read.source)).first();
@@ -313,7 +316,7 @@ fn is_futile(index: &Index<'_>, id: Id, read: &Read) -> bool {
         && last.is_none_or(|last| first_deletable(index, &prefix, last, id) > last)
 }
 
-/// The kept nodes of `child`, unless one of them, other than the `changed` one, has a deleted input.
+/// Restricts `child` to the nodes that are `kept`. Returns `None` if a kept node other than `changed` has a deleted input.
 fn restrict(index: &Index<'_>, child: Graph, kept: impl Fn(Id) -> bool, changed: Id) -> Option<Graph> {
     let mut is_closed = true;
     for id in child.ids().filter(|id| *id != changed && kept(*id)) {
@@ -338,13 +341,13 @@ fn oldest_visible(index: &Index<'_>, clocks: &Clocks, id: Id, location: u32) -> 
     places.map(|(_, place)| place & !1).max().unwrap_or(0)
 }
 
-/// The first node from `lowest` on after which all nodes before `end` are maximal or in the prefix.
+/// The first node from `lowest` on such that it and all later nodes before `end` are in `prefix` or maximal (what a run adds by default).
 fn first_deletable(index: &Index<'_>, prefix: &[u32], lowest: Id, end: Id) -> Id {
     let stays = |id: &Id| !index.contains(prefix, *id) && !is_maximal(index, *id, prefix, end);
     (lowest..end).rev().find(stays).map_or(lowest, |id| id + 1)
 }
 
-/// Whether a run would add the node like this to the earlier nodes and the `prefix`. Nodes from `end` on do not exist yet.
+/// Whether node `id` is what a run would add by default, given the earlier nodes and `prefix`. Nodes from `end` on do not exist yet.
 fn is_maximal(index: &Index<'_>, id: Id, prefix: &[u32], end: Id) -> bool {
     let is_there = |other: Id| other < id || other < end && index.contains(prefix, other);
     let mut has_inputs = true;

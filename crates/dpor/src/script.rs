@@ -33,7 +33,8 @@ pub fn steps(graph: &Graph, model: MemoryModel) -> Option<Vec<Step>> {
     Some(steps)
 }
 
-/// A first sort decides which soft edges are broken. The second keeps a thread running, and delays the late nodes.
+/// The order in which a run executes the nodes. A first sort decides which soft edges (those that weak memory may break) are broken. A
+/// second keeps the same thread running as long as possible, and delays the nodes that are marked late.
 fn order(index: &Index<'_>, edges: &Edges) -> Option<Vec<Id>> {
     let (graph, (first, _)) = (index.graph, edges.sort(index)?);
     let mut places = vec![0; first.len()];

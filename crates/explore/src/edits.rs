@@ -1,4 +1,4 @@
-//! Systematic edits of a command line or a short text, with the program's words.
+//! Systematic edits of a command line or a short text, using words from the program's string constants.
 //!
 //! C++ and Rust programs compare the lengths of two strings before their bytes, and lengths are concrete. The solver therefore
 //! never sees a comparison with a word of another length. Putting each word in each place makes those comparisons happen, and
@@ -15,21 +15,21 @@ use std::rc::Rc;
 /// A word, an argument or a text.
 pub type Bytes = Vec<u8>;
 
-/// The value that options get. The solver makes the right number of it.
+/// The placeholder value that options are given. The solver later turns it into the number that a branch needs.
 const NUMBER: &[u8] = b"1";
-/// Tokens of a text or an argument, from its end, that are replaced.
+/// The maximum number of tokens at the end of a text or an argument that are replaced.
 const MAX_TOKENS: usize = 4;
-/// Arguments, from the last, whose tokens are replaced.
+/// The maximum number of arguments at the end of a command line that are edited.
 const MAX_EDITED: usize = 3;
 /// A program with more words than this probably has short options that are characters, not strings.
 const MANY_WORDS: usize = 64;
 
-/// The words of a program, in groups that are tried one after the other.
+/// The words in a program's string constants, in groups that are tried one after the other.
 #[derive(Clone, Debug, Default)]
 pub struct Dictionary(Vec<Rc<[Bytes]>>);
 
 impl Dictionary {
-    /// From the strings of the program's own code, and those of its dependencies.
+    /// Builds the dictionary from the strings of the program's own code, and those of its dependencies.
     pub fn new(own: &[Bytes], dependencies: &[Bytes]) -> Dictionary {
         let mut seen = BTreeSet::new();
         let mut group = |strings: &[Bytes]| -> Rc<[Bytes]> {
@@ -60,7 +60,7 @@ impl Dictionary {
     }
 }
 
-/// All words are tried in the usual forms before any is tried in the rare ones.
+/// A pass over the dictionary. All words of a group are tried in the usual forms before any is tried in the rare ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Usual,
@@ -96,7 +96,7 @@ fn replaced(text: &[u8], word: &[u8]) -> Vec<Bytes> {
     tokens(text).into_iter().rev().map(with).collect()
 }
 
-/// `word=1`, or `word1` if the word brings its separator.
+/// The word with a placeholder value: `word=1`, or `word1` if the word already ends in `=` or `:`.
 fn assigned(word: &[u8]) -> Bytes {
     let separator: &[u8] = if word.ends_with(b"=") || word.ends_with(b":") {
         b""
@@ -106,7 +106,7 @@ fn assigned(word: &[u8]) -> Bytes {
     [word, separator, NUMBER].concat()
 }
 
-/// The word as an option.
+/// The word as a command-line option: with one dash if it is a single letter, otherwise two, unless it already begins with a dash.
 fn option(word: &[u8]) -> Bytes {
     let dashes: &[u8] = match word {
         [b'-', ..] => b"",
@@ -116,7 +116,7 @@ fn option(word: &[u8]) -> Bytes {
     [dashes, word].concat()
 }
 
-/// The arguments that a word may stand for.
+/// The lists of arguments that are tried for a word in this pass, such as an option with or without a value.
 fn forms(word: &[u8], pass: Pass) -> Vec<Vec<Bytes>> {
     let dashed = |dashes: &[u8]| [dashes, word].concat();
     let alone = |word: Bytes| vec![word];
@@ -142,7 +142,7 @@ fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Ve
     made
 }
 
-/// Edits of a command line. `others` are arguments that did something in other inputs, and are combined with these.
+/// The edited variants of a command line. `others` are arguments that had an effect in other inputs, and are combined with `arguments`.
 pub fn of_arguments(
     arguments: Vec<Bytes>,
     others: &[Vec<Bytes>],
@@ -179,7 +179,7 @@ pub fn of_arguments(
     first.into_iter().chain(dictionary.each(with_word))
 }
 
-/// Edits of a short text: a variable, standard input or a file. The line ends at its end stay there, as one.
+/// The edited variants of a short text: an environment variable, standard input or a file. Trailing newlines stay at the end, as one.
 pub fn of_text(text: &[u8], dictionary: &Dictionary) -> impl Iterator<Item = Bytes> + use<> {
     let length = text.iter().rposition(|b| *b != b'\n').map_or(0, |last| last + 1);
     let (body, end) = (text[..length].to_vec(), text[length..].first().copied());

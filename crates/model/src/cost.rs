@@ -12,46 +12,47 @@ pub type Cost = u64;
 /// What any run of a Python test costs: pytest sets it up, and the interpreter's heap is restored.
 const INTERPRETER_START: Cost = 5_000;
 
-/// What all processes of a run did.
+/// The counts of what all processes of a run did, from which the run's cost is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Threads, main threads included.
+    /// The number of threads, main threads included.
     pub threads: u64,
-    /// Its processes, if it cannot be made in place: there are several, or one asks the kernel for its threads.
+    /// The number of processes, if the run cannot reuse a process by restoring its memory: it has several, or one queries the kernel for
+    /// its threads.
     pub processes: u64,
-    /// It has left connections behind that its next run could notice, so the program must be started again.
+    /// The run has left connections behind that the next run could notice, so the program must be started again.
     pub needs_restart: bool,
-    /// It is a Python interpreter, most of whose work is not counted.
+    /// The program is a Python interpreter, most of whose work is not counted.
     pub is_interpreted: bool,
-    /// Scheduling points.
+    /// The number of scheduling points.
     pub steps: u64,
-    /// Thread switches.
+    /// The number of thread switches.
     pub switches: u64,
-    /// Loop iterations.
+    /// The number of loop iterations.
     pub back_edges: u64,
-    /// Instrumented statements in the program. A larger program takes longer to start.
+    /// The number of instrumented statements in the program. A larger program takes longer to start.
     pub sites: u64,
-    /// The most atomic variables that had a state of their own at once. Each one costs memory and cache misses.
+    /// The peak number of atomic variables that had their own state in the detector. Each one costs memory and cache misses.
     pub atomics: u64,
-    /// Events that few runs have.
+    /// The counts of expensive events that few runs have.
     pub rare: RareWork,
-    /// The rest.
+    /// The counts of all other work, such as allocations, access checks and I/O calls.
     pub work: Work,
-    /// The part of all this that came before the first thread was created, if it is large.
+    /// The part of the run's work that came before the first thread was created, if it is large.
     pub start_up: StartUp,
 }
 
 /// What the single-threaded start-up of a run has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartUp {
-    /// The scheduling points before the first thread was created.
+    /// The number of scheduling points before the first thread was created.
     pub steps: u64,
-    /// What the start-up adds to the cost of a plain run, and to that of a detection run.
+    /// What the start-up adds to the cost of a run without race detection (index 0), and with it (index 1).
     pub costs: [Cost; 2],
 }
 
 impl StartUp {
-    /// A start-up that costs less is made again in each run.
+    /// The minimum cost of a start-up after which later runs are forked. A cheaper start-up is repeated in each run.
     const LEAST: Cost = 2_000;
 
     /// The start-up of a run that has these counts when it creates its first thread, if later runs can be forked at its end.
@@ -75,12 +76,12 @@ impl StartUp {
 }
 
 impl Counts {
-    /// The scheduling points after the start-up.
+    /// The number of scheduling points after the single-threaded start-up.
     pub fn threaded_steps(&self) -> u64 {
         self.steps.saturating_sub(self.start_up.steps)
     }
 
-    /// The counts by which the first run of a test is charged, which makes the start-up itself.
+    /// These counts without the discount for the start-up. They apply to the first run of a test, which executes the start-up itself.
     pub fn with_whole_start_up(self) -> Counts {
         Counts {
             start_up: StartUp::default(),
@@ -88,23 +89,24 @@ impl Counts {
         }
     }
 
-    /// The cost of such a run with detection.
+    /// The cost of a run with these counts and with race detection.
     pub fn detection_cost(&self) -> Cost {
         self.cost(true)
     }
 
-    /// The cost of such a run without detection.
+    /// The cost of a run with these counts and without race detection.
     pub fn plain_cost(&self) -> Cost {
         self.cost(false)
     }
 
-    /// The counts by which a run is charged that has passed this many of its steps on a fast path. Those take about an eighth of the time.
+    /// The counts to charge for a run that passed `repeated_steps` of its scheduling points on a fast path, at about an eighth of the time.
     pub fn discounting(self, repeated_steps: u64) -> Counts {
         let steps = self.steps - repeated_steps.min(self.steps) / 8 * 7;
         Counts { steps, ..self }
     }
 
-    /// The cost of such a run. An eighth of its start-up counts, since most runs are forked after it, but not every start-up allows that.
+    /// The cost of a run with these counts, with race detection if `detects`. An eighth of the start-up is charged, since most runs are
+    /// forked after it, but not every start-up allows that.
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.

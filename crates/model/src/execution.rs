@@ -33,19 +33,19 @@ pub enum Primitive {
     OnceEnd,
 }
 
-/// What a [`Primitive`] does in one state.
+/// What a [`Primitive`] operation does when its synchronisation object is in a given state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// The thread waits.
     Blocks,
-    /// The state stays as it is.
+    /// The operation only reads the object's state.
     Reads,
-    /// The state becomes this.
+    /// The operation sets the object's state to this value.
     Writes(u64),
 }
 
 impl Primitive {
-    /// The effect in this state. A once control is 0 at first, 1 while its initialiser runs, and 2 afterwards.
+    /// The effect of this operation on an object in `state`. A once control is 0 at first, 1 while its initialiser runs, and 2 afterwards.
     pub fn effect(self, state: u64) -> Effect {
         use Primitive::*;
         match (self, state) {
@@ -72,45 +72,45 @@ pub enum Operation {
     Update,
     /// A compare-exchange.
     Exchange,
-    /// It may write, and only a run shows whether it does. Futex calls are such accesses to their word.
+    /// An access that may write, where only a run shows whether it does. Futex calls are such accesses to their word.
     Conditional,
-    /// See [`Primitive`].
+    /// An operation on a lock or a similar synchronisation object.
     Primitive(Primitive),
 }
 
-/// A read in a loop whose rounds have changed nothing. All earlier reads of this round found the same as in the last one.
+/// Marks a read in a loop whose iterations change nothing. All earlier reads of this iteration found the same values as in the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Repeat {
-    /// The same read in the last round.
+    /// The index of the corresponding read in the previous iteration of the loop.
     pub previous: u32,
-    /// The reads that followed it in that round.
+    /// The number of reads that followed the corresponding read in the previous iteration.
     pub remaining: u32,
-    /// The loop is known to wait: see [`Role::Spin`].
+    /// The loop is known to spin until another thread writes ([`Role::Spin`]).
     pub is_wait: bool,
 }
 
-/// An access to a location.
+/// An access to an atomic variable or a synchronisation object, as logged for the exhaustive search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
-    /// The location.
+    /// The number of the accessed atomic variable or synchronisation object within the run.
     pub location: u32,
-    /// Its kind.
+    /// The kind of the access.
     pub operation: Operation,
-    /// Its ordering if it writes, and if it does not.
+    /// The memory ordering of the access if it writes (index 0), and if it does not (index 1).
     pub orders: [MemoryOrder; 2],
-    /// The runtime can make it only on the newest value.
+    /// The runtime can perform this access only on the newest value of its location.
     pub is_strict: bool,
-    /// The index of the write that it reads, or that a store directly follows in modification order.
+    /// The event index of the write that the access reads from. For a store, the write that it directly follows in modification order.
     pub source: Option<u32>,
-    /// The value of that write, or the initial one.
+    /// The value of the write `source`, or the location's initial value if there is none.
     pub found: u64,
-    /// The value that it writes, if it writes.
+    /// The value that the access writes, if it writes.
     pub written: Option<u64>,
-    /// See [`Repeat`].
+    /// Set if the access repeats a read from the previous iteration of a loop that has changed nothing.
     pub repeat: Option<Repeat>,
 }
 
-/// A choice that is not the choice of a thread or a store. Alternative 0 is the usual one.
+/// A nondeterministic choice other than which thread runs or which store is read. Alternative 0 is the default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChoiceKind {
     /// Whether a wait returns, or a weak compare-exchange fails, without a reason.
@@ -135,7 +135,7 @@ pub enum CountChange {
 /// What an event does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// See [`Access`].
+    /// Accesses an atomic variable or a synchronisation object.
     Access(Access),
     /// A fence.
     Fence(MemoryOrder),
@@ -155,86 +155,87 @@ pub enum Action {
 /// When an event is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Timing {
-    /// When the schedule says so.
+    /// The event is executed when the schedule selects it.
     Scheduled,
-    /// The same, but as late as possible.
+    /// The event is scheduled like any other, but as late as possible.
     Late,
-    /// As soon as its thread reaches it.
+    /// The event is executed as soon as its thread reaches it.
     Eager,
-    /// In one step with the last scheduled event of its thread, whose effect it completes.
+    /// The event is executed in one step with the last scheduled event of its thread, whose effect it completes.
     Follower,
 }
 
-/// One event.
+/// One entry in a run's log: an operation whose order or outcome can matter to another thread.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Its thread.
+    /// The thread that executes the event.
     pub thread: ThreadId,
-    /// Its key.
+    /// A hash of the event's call stack.
     pub key: u32,
-    /// When it is executed.
+    /// When the event is executed, relative to the schedule.
     pub timing: Timing,
-    /// What it does.
+    /// What the event does.
     pub action: Action,
 }
 
-/// What the atomic operations and futex calls with one key mean. Most roles make a part of a standard library one event.
+/// How the exhaustive search treats the atomic operations and futex calls with one call stack. Most roles turn a part of a standard library
+/// into a single event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
-    /// It is an event as it stands.
+    /// The operation is an ordinary event.
     Plain,
-    /// The same, in a loop that repeats itself until another thread writes. After one such round the thread waits.
+    /// An ordinary event in a loop that repeats itself until another thread writes. After one such iteration the thread waits.
     Spin,
-    /// The same as `Plain`, for a `seq_cst` update of a variable that other threads use. It does not count as a fence.
+    /// An ordinary event that is a `seq_cst` update of a variable that other threads use. It does not count as a fence.
     Shared,
-    /// It is a load that never misses a store.
+    /// The operation is a load that always reads the newest store.
     Strict,
-    /// It is no event.
+    /// The operation is not an event of the search.
     Hidden,
-    /// It ends a thread, and may synchronise with other threads by accident. So it is delayed, and otherwise no event.
+    /// The operation is part of a thread's exit, and may synchronise with other threads by accident. So it is delayed, but is no event.
     Teardown,
-    /// It stands for this operation on a mutex, whose word is 0 if it is free.
+    /// The operation stands for this primitive on a mutex, whose word is 0 if the mutex is free.
     Mutex(Primitive),
-    /// It stands for this operation on a word that holds the state.
+    /// The operation stands for this primitive on a word that holds the object's state directly.
     Word(Primitive),
-    /// It begins a wait for a condition variable, with or without a timeout.
+    /// The operation begins a wait on a condition variable. The flag says whether the wait has a timeout.
     Wait(bool),
-    /// It unlocks the mutex of such a wait.
+    /// The operation unlocks the mutex as part of a wait on a condition variable.
     WaitUnlock,
-    /// It stands for this notification of a condition variable.
+    /// The operation stands for this notification of a condition variable.
     Notify(Primitive),
-    /// It increments a reference count.
+    /// The operation increments a reference count.
     Retain,
-    /// It decrements one, and is the last to do so if it finds this value.
+    /// The operation decrements a reference count, and is the last decrement if it finds this value.
     Release(u8),
-    /// It loads both counts of a `shared_ptr`, and stands for the decrement that may follow.
+    /// The operation loads both counts of a `shared_ptr`, and stands for the decrement that may follow.
     ReleaseCheck,
-    /// It counts the next thread into a scope.
+    /// The operation adds the next spawned thread to the count of a thread scope.
     ScopeSpawn,
-    /// It waits for the threads of a scope.
+    /// The operation waits for the threads of a scope.
     ScopeWait,
-    /// It reads what hidden operations write.
+    /// The operation reads what `Hidden` operations write, which the search cannot model.
     Unmodelled,
 }
 
 /// One event of a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// The thread.
+    /// The thread that executes the event.
     pub thread: ThreadId,
     /// The alternative of a choice. For an access it is a rank in modification order, and the access comes directly after
     /// the writes with a lower rank.
     pub choice: u32,
 }
 
-/// A write and an access of another thread that is to follow it directly, by their keys.
+/// The goal of a targeted run: an access of another thread is to follow a write directly. Both are named by their call stack hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Aim {
-    /// It runs first, and is paused before the write.
+    /// The writing thread. It runs first, and is paused before the write.
     pub writer: ThreadId,
-    /// The write.
+    /// The key (call stack hash) of the write.
     pub write: u32,
-    /// The access.
+    /// The key (call stack hash) of the access that is to follow the write.
     pub read: u32,
 }
 
@@ -247,18 +248,19 @@ pub struct AimOrder {
     pub during: Option<ThreadId>,
 }
 
-/// What a run is to do. After the steps, each access is made on the newest value and each choice is the usual one.
+/// The instructions for one run of the exhaustive search. After the steps, each access uses the newest value and each choice is the
+/// default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Script {
-    /// The first events.
+    /// The schedule of the run's first events.
     pub steps: Vec<Step>,
-    /// The roles of the known keys, ascending.
+    /// The role of each known key (call stack hash), sorted by key.
     pub roles: Vec<(u32, Role)>,
-    /// After the steps, only the last thread runs, and the run ends when that changes anything or must wait.
+    /// The run tests whether a loop ends by itself: after the steps only the last thread runs, until it changes anything or must wait.
     pub is_probe: bool,
-    /// See [`Aim`].
+    /// For a targeted run, the write and the access of another thread that is to follow it directly.
     pub aim: Option<Aim>,
-    /// A weak compare-exchange is a choice.
+    /// Each weak compare-exchange is a choice point, at which it may fail spuriously.
     pub fails_exchanges: bool,
 }
 
@@ -302,38 +304,38 @@ impl CallName {
 pub enum Cut {
     /// The run could not follow its script.
     Diverged,
-    /// The operations with these keys repeat themselves.
+    /// The operations with these keys (call stack hashes) repeat in a spin loop.
     Spins(Vec<u32>),
-    /// See [`Obstacle`].
+    /// The run did something that prevents the enumeration of the program's executions.
     Obstacle(Obstacle),
 }
 
-/// A key that the script did not know. The run took it as [`Role::Plain`].
+/// A call stack for which the run's script had no role. The run treated its operations as [`Role::Plain`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewKey {
-    /// The key.
+    /// The hash of the call stack.
     pub key: u32,
     /// The kind of the atomic operation; none for a futex call.
     pub kind: Option<SiteKind>,
-    /// The size of that operation.
+    /// The size of the atomic operation in bytes.
     pub size: u8,
-    /// Its call stack.
+    /// The call stack of the operation.
     pub stack: Vec<u64>,
 }
 
-/// The log of a run.
+/// The events of one run of the exhaustive search, and what else the search needs to know about that run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
     /// The events in the order of execution.
     pub events: Vec<Event>,
     /// The accesses at which threads were blocked when the process ended.
     pub blocked: Vec<Event>,
-    /// An event whose location took the place of one with another size, and that older location.
+    /// The accesses that overlap an older location of another size, each as the index of the event and the number of that older location.
     pub overlaps: Vec<(u32, u32)>,
-    /// See [`NewKey`].
+    /// The call stacks that occurred in the run and had no role in its script.
     pub new_keys: Vec<NewKey>,
     /// A timeout was too long to expire while other threads could run.
     pub has_long_timeout: bool,
-    /// See [`Cut`].
+    /// The reason why the log ends before the run did, if it does.
     pub cut: Option<Cut>,
 }

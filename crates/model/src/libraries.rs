@@ -8,9 +8,9 @@ pub const RUST_DEPENDENCIES: [&str; 2] = ["/rust/deps/", "/cargo/registry/25cdd5
 pub enum Known {
     /// Path components under which package managers and build systems keep other people's sources.
     Dependency,
-    /// The starts of the paths of the system's headers and of Rust's standard library.
+    /// The path prefixes of the system's headers and of Rust's standard library.
     System,
-    /// Directories inside those, in which containers often have the user's checkout.
+    /// Directories below the system prefixes in which containers often have the user's checkout.
     Checkout,
     /// The crate and the header that execute the scenarios of generated tests.
     ScenarioDriver,
@@ -18,29 +18,30 @@ pub enum Known {
     TestFramework,
     /// The starts of the names of prebuilt test frameworks that only pass the environment on to child processes.
     PassesEnvironment,
-    /// The same for the libraries that offer a network or child processes, and use neither themselves.
+    /// The name prefixes of the libraries that offer networking or child processes, but use neither themselves.
     BaseLibrary,
-    /// The same for Python's interpreter.
+    /// The name prefix of the library that contains the Python interpreter.
     Interpreter,
     /// The crates of async runtimes.
     AsyncRuntime,
-    /// The part of such a crate that is a library of locks and channels.
+    /// The directory in an async runtime's crate that is a library of locks and channels.
     AsyncPrimitives,
-    /// Its files through which it is started and stopped.
+    /// The source files through which an async runtime is started and stopped.
     AsyncLifeCycle,
     /// Rust's test harness, and the files of its standard library that start, name and end threads.
     RustScaffolding,
-    /// The functions through which that library calls the program's code.
+    /// The functions through which Rust's standard library calls the program's code.
     RustCaller,
-    /// Its files whose own atomics only matter to the thread that uses them: an owner that a thread compares with itself, or a cache.
+    /// The files of Rust's standard library whose atomics only matter to the thread that uses them: an owner that a thread compares with
+    /// itself, or a cache.
     RustPrivate,
-    /// The reference counts in it whose last owner only frees memory.
+    /// The reference-counted types in Rust's standard library whose last owner only frees memory.
     RustHandle,
     /// The files of standard libraries that only wrap atomic operations and futex calls.
     AtomicWrapper,
     /// Parts of the names of functions in which a library's lock puts its waiters to sleep.
     LockSlowPath,
-    /// The beginnings of such names in prebuilt libraries, which call a lock by its public function.
+    /// The name prefixes of lock functions in prebuilt libraries, where the waiting code is known only by the lock's public function.
     LibraryLock,
     /// Parts of the names of functions in which a library's semaphore waits.
     Semaphore,
@@ -51,7 +52,7 @@ pub enum Known {
 }
 
 impl Known {
-    /// The names, or parts of names.
+    /// The names, or parts of names, by which this kind of code is recognised.
     #[rustfmt::skip]
     pub const fn names(self) -> &'static [&'static str] {
         match self {
@@ -105,17 +106,17 @@ impl Known {
         }
     }
 
-    /// Whether the text contains one of the names.
+    /// Whether `text` contains one of the names of this kind of code.
     pub fn is_in(self, text: &str) -> bool {
         self.names().iter().any(|name| text.contains(name))
     }
 
-    /// Whether it starts with one.
+    /// Whether `text` starts with one of the names of this kind of code.
     pub fn starts(self, text: &str) -> bool {
         self.names().iter().any(|name| text.starts_with(name))
     }
 
-    /// Whether it is one.
+    /// Whether `text` equals one of the names of this kind of code.
     pub fn is(self, text: &str) -> bool {
         self.names().contains(&text)
     }

@@ -8,7 +8,7 @@ use crate::ThreadId;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The most stack frames that make a location. Unoptimised code reaches a lock through up to five frames of wrappers.
+/// The maximum number of stack frames that are hashed into a location. Unoptimised code reaches a lock through up to five wrappers.
 pub const FULL_STACK: u8 = 8;
 
 /// Why a time slice ended.
@@ -16,38 +16,38 @@ pub const FULL_STACK: u8 = 8;
 pub enum SliceEnd {
     /// The thread was preempted before an operation.
     Preempted,
-    /// It blocked or ended.
+    /// The thread blocked or ended.
     Blocked,
-    /// It yielded, for the n-th time since its last operation.
+    /// The thread yielded, for the n-th time since its last operation.
     Yielded(u32),
 }
 
-/// A time slice. Its end is named by the thread's own count of synchronisation operations, which does not depend on
-/// the accesses that a run watches.
+/// A time slice of a schedule. Its end is identified by the thread's own count of synchronisation operations, which does not depend on
+/// which accesses a run instruments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
     /// The thread that ran.
     pub thread: ThreadId,
-    /// The operations that it had reached when the slice ended.
+    /// The number of synchronisation operations that the thread had reached when the slice ended.
     pub until: u64,
     /// Why the slice ended.
     pub end: SliceEnd,
 }
 
-/// One execution of an operation.
+/// One execution of a synchronisation operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Occurrence {
-    /// The thread.
+    /// The thread that executed the operation.
     pub thread: ThreadId,
-    /// The operations that the thread had reached, this one included.
+    /// The number of synchronisation operations that the thread had reached, this one included.
     pub point: u64,
-    /// The operation's location.
+    /// The operation's location: a hash of its call stack.
     pub location: u64,
     /// Index of the time slice in which it was executed.
     pub slice: u32,
 }
 
-/// The first occurrence of an edge in a run.
+/// The first occurrence in a run of an edge: two conflicting operations of different threads on one synchronisation object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edge {
     /// The earlier operation.
@@ -59,9 +59,9 @@ pub struct Edge {
 }
 
 impl Edge {
-    /// The target of an edge whose source was followed by further operations of its own thread first.
+    /// A special `target`: the earlier operation's own thread made further operations on the object before another thread did.
     pub const DISTANT: u64 = 0;
-    /// The target of an edge whose later operation frees the object. The source began its thread's last series of operations on it.
+    /// A special `target`: the later operation frees the object. The source then began its thread's last series of operations on it.
     pub const FREE: u64 = 2;
 }
 
@@ -70,7 +70,7 @@ impl Edge {
 pub struct Prefix {
     /// The time slices to follow.
     pub slices: Vec<Slice>,
-    /// The prefix ends at this edge's source, where the thread is paused.
+    /// The edge to reverse, if any. The prefix ends at the edge's earlier operation, where its thread is paused.
     pub reverse: Option<Edge>,
 }
 
@@ -82,59 +82,59 @@ pub enum PauseLength {
     Longest,
     /// Until another thread has operated on the object and reaches its next operation.
     Shortest,
-    /// Only stored plans have this length.
+    /// An obsolete pause length that occurs only in stored plans.
     Overlapping,
-    /// Only stored plans have this length.
+    /// An obsolete pause length that occurs only in stored plans.
     Mixed,
     /// Several threads are paused at once, at random operations and most often at the sources. They resume in the order of random ranks.
     Ranked,
 }
 
-/// What a run does after its prefix.
+/// Where and how a run pauses threads after its schedule prefix, to reverse the order of conflicting operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reversals {
-    /// Seed of the choice of occurrences.
+    /// The random seed that chooses at which executions of the source locations threads are paused.
     pub seed: u64,
-    /// Threads are paused at these locations, ascending.
+    /// The locations (call stack hashes) at which threads are paused, in ascending order.
     pub sources: Vec<u64>,
-    /// For how long.
+    /// How long a paused thread waits.
     pub length: PauseLength,
-    /// Stack frames that make a location; with 0, no edges are observed.
+    /// The number of stack frames that are hashed into a location. With 0, no edges between threads are observed.
     pub frames: u8,
-    /// Only released runtimes read this. They then count watched plain accesses as operations.
+    /// Read only by the runtimes of earlier releases, which then count instrumented non-atomic accesses as operations.
     pub accesses: bool,
-    /// Operations and yields of a baseline run: all pauses together wait for about that many.
+    /// The numbers of operations and of yields in a run under the default schedule. All pauses together last for about that many.
     pub patience: (u64, u64),
 }
 
-/// What a run showed of the edges from one location.
+/// A run's statistics for the edges (conflicting operations of two threads) whose earlier operation is at one location.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// The location.
+    /// The hash of the call stack of the earlier operation.
     pub location: u64,
-    /// Executions that were the source of an edge, or were overtaken during a pause.
+    /// The number of executions at this location that were the source of an edge, or were overtaken during a pause.
     pub occurrences: u64,
-    /// Pauses during which another thread operated on the object first.
+    /// The number of pauses during which another thread operated on the object first.
     pub reversed: u64,
-    /// Pauses after which the edge appeared although no other thread could run before.
+    /// The number of pauses after which the edge appeared in its original order, because no other thread could run before.
     pub forced: u64,
 }
 
-/// What the search observed in one process.
+/// What the edge search observed in one process: its schedule, and the conflicting operations of different threads (edges).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observed {
     /// The schedule, or its beginning if `truncated`.
     pub slices: Vec<Slice>,
     /// Whether the schedule had more slices than are kept.
     pub truncated: bool,
-    /// Each pair of locations once, in order of their sources.
+    /// The observed edges, one for each pair of locations, in the order of their earlier operations.
     pub edges: Vec<Edge>,
-    /// By location, ascending.
+    /// The statistics for each location at which edges begin, sorted by location.
     pub sources: Vec<Source>,
     /// Whether the run reached [`Prefix::reverse`] and paused there.
     pub reached: bool,
-    /// Operations whose edges are unknown: they were not sampled, or did not fit.
+    /// The number of operations whose edges are unknown, because they were not sampled or did not fit.
     pub dropped: u64,
-    /// Yields of all threads, those of long loops included.
+    /// The number of yields of all threads, including those in long loops.
     pub yields: u64,
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// Which stores an atomic load may read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemoryModel {
-    /// Always the newest.
+    /// Sequential consistency: a load always reads the newest store.
     Sc,
     /// What x86-64 allows: a store may wait in its thread's store buffer.
     Tso,
@@ -18,7 +18,7 @@ pub enum MemoryModel {
 /// One stale read, overtaking store, spurious failure, spurious wake-up or choice of a waiter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Choice {
-    /// The thread.
+    /// The thread whose operation the choice applies to.
     pub thread: ThreadId,
     /// How many atomic loads, stores, weak compare-exchanges, waits and signals that thread has made before.
     pub ordinal: u64,
@@ -44,7 +44,7 @@ pub enum AtomicAction {
 }
 
 impl AtomicAction {
-    /// The strongest ordering below sequential consistency that it can have.
+    /// The strongest memory ordering below sequential consistency that this kind of operation can have.
     pub fn synchronising_order(self) -> MemoryOrder {
         match self {
             AtomicAction::Load => MemoryOrder::Acquire,

@@ -5,33 +5,33 @@ use serde::{Deserialize, Serialize};
 /// The work of one process that its scheduling points and back edges do not show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
-    /// Heap allocations.
+    /// The number of heap allocations.
     pub allocations: u64,
-    /// Their sizes together.
+    /// The total size of all heap allocations.
     pub allocated_bytes: u64,
-    /// Checked accesses that left the inline fast path. Only detection has them.
+    /// The number of checked accesses that left the inline fast path. Only runs with race detection have any.
     pub slow_checks: u64,
-    /// Plain accesses of watched statements that entered the runtime.
+    /// The number of non-atomic accesses at instrumented statements that entered the runtime.
     pub watched_accesses: u64,
-    /// Bytes that range checks covered. Only detection has them.
+    /// The number of bytes that checks of address ranges covered. Only runs with race detection have any.
     pub range_bytes: u64,
-    /// Calls that read or write a descriptor.
+    /// The number of calls that read or write a file descriptor.
     pub transfers: u64,
-    /// The bytes that those calls read. They stand for the work of uninstrumented code, such as a compression library.
+    /// The number of bytes read from file descriptors. It approximates the work of uninstrumented code, such as a compression library.
     pub read_bytes: u64,
 }
 
-/// Rare events of one process that cost much. They are apart from [`Work`], whose layout is released.
+/// The counts of rare, expensive events in one process. They are separate from [`Work`], whose layout is fixed by earlier releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RareWork {
-    /// Connections that it has opened over IP, and datagrams that it has addressed.
+    /// The number of IP connections that the process opened, plus the datagrams that it addressed.
     pub connections: u64,
-    /// The traps of unseen code that it has hit. Each takes a signal, and changes the protection of a whole library twice.
+    /// The number of traps in uninstrumented code that were hit. Each takes a signal, and changes the protection of a whole library twice.
     pub traps: u64,
-    /// The hooks of prebuilt libraries that it has passed. They stand for the work of those libraries.
+    /// The number of times that the process passed a hook in a prebuilt library. It approximates the work of those libraries.
     pub hooks: u64,
-    /// The prebuilt libraries that it has loaded. They often prevent a snapshot, so that each run starts them again.
+    /// The number of prebuilt libraries that the process loaded. They often prevent a snapshot, so that each run starts them again.
     pub libraries: u64,
-    /// Its calls of `dlopen` that have loaded such libraries. Those are rewritten in each run.
+    /// The number of `dlopen` calls that loaded prebuilt libraries. Those libraries are rewritten in each run.
     pub opened_libraries: u64,
 }

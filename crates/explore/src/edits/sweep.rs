@@ -7,25 +7,26 @@ use super::{Bytes, Dictionary, NUMBER, assigned, option};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
-/// The command lines of a sweep. It learns from their runs, so it may have more after it has given `None`.
+/// Generates command lines that try each word of the program as an option, and then as an option's value. It learns from their runs, so it
+/// may yield more after it has returned `None`.
 pub struct Sweep {
     given: Vec<Bytes>,
     words: Rc<[Bytes]>,
-    /// The number of command lines that were made of a word as an option. All words get one form before any gets the next.
+    /// The number of command lines generated so far that add a word as an option. All words are tried in one form before the next form.
     swept: usize,
     due: VecDeque<Vec<Bytes>>,
-    /// Each word as an option with a number.
+    /// Each word as an option with a numeric value, such as `--word=1`.
     numbered: BTreeSet<Bytes>,
-    /// Options that were refused with a number, without their value, and the numbers of the branch edges of that run.
+    /// The options that the program rejected with a numeric value, written without the value, each with the branch edges of that run.
     refused: BTreeMap<Bytes, Vec<u32>>,
-    /// Options that need no value, or have had all words.
+    /// The options that need no value, or have been tried with every word as their value.
     settled: BTreeSet<Bytes>,
-    /// No option wants a word, and none was refused since that was found.
+    /// The last check found no option that needs a word as its value, and no option has been rejected since.
     is_idle: bool,
 }
 
 impl Sweep {
-    /// A sweep that adds to this command line.
+    /// A sweep that adds one argument at a time to the command line `given`.
     pub fn new(given: Vec<Bytes>, dictionary: &Dictionary) -> Sweep {
         let words = dictionary.0.first().cloned().unwrap_or_default();
         Sweep {
@@ -40,7 +41,7 @@ impl Sweep {
         }
     }
 
-    /// Takes in the run of any command line. `hits` says for each branch edge whether the run took it.
+    /// Learns from a run with any command line. `hits` says for each branch edge whether the run took it.
     pub fn observe(&mut self, arguments: &[Bytes], succeeded: bool, hits: &[u8]) {
         let given = &self.given[..];
         let Some([added]) = arguments.strip_prefix(given).or(arguments.strip_suffix(given)) else {
@@ -55,8 +56,8 @@ impl Sweep {
         }
     }
 
-    /// The refused option whose run has the most unusual edges, if those are more than twice the median. An edge is unusual if
-    /// fewer than half of these runs take it.
+    /// An option that probably needs a word as its value: the rejected option whose run has the most unusual branch edges, if those are
+    /// more than twice the median. An edge is unusual if fewer than half of the rejected runs take it.
     fn wants_word(&self) -> Option<Bytes> {
         let mut takers: BTreeMap<u32, usize> = BTreeMap::new();
         for edge in self.refused.values().flatten() {

@@ -1,6 +1,6 @@
 //! Why paths were not pruned.
 
-/// What kept a path from being merged into another. A later variant came closer to a merge.
+/// The reason why a path could not be pruned by merging it into another. Later variants mean that the attempt came closer to a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Obstacle {
     NoMatch,
@@ -9,16 +9,16 @@ pub(super) enum Obstacle {
     Core,
 }
 
-/// Paths with new branches that were not pruned, each counted by its closest attempt.
+/// The number of paths with new branches that were not pruned, by the reason why each path's closest attempt at a merge failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Obstacles {
-    /// No other path reaches one of its branches with the same call stack and earlier calls.
+    /// The number of paths for which no other path reaches one of their branches with the same call stack and earlier calls.
     pub no_match: u64,
-    /// Input became concrete, uninstrumented code ran, or the other path leads to a candidate.
+    /// The number of paths not pruned because input became concrete, uninstrumented code ran, or the other path leads to a candidate.
     pub untracked: u64,
-    /// Memory that is used later differs, or too much memory differs.
+    /// The number of paths not pruned because memory that is used later differs from the other path, or too much memory differs.
     pub state: u64,
-    /// A flip that is infeasible on the other path may be feasible on this one.
+    /// The number of paths not pruned because a branch flip that is infeasible on the other path may be feasible on them.
     pub core: u64,
 }
 

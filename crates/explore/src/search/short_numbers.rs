@@ -1,4 +1,4 @@
-//! Numbers that have too few digits for a branch edge.
+//! Lengthens numbers in the input that have too few digits to reach a branch edge.
 //!
 //! The length of a text is often decided long before its number is parsed, by `strlen` or by the search for a separator. No
 //! flip near the comparison then makes the number longer. So if an uncovered edge is infeasible and depends on digits, the
@@ -9,19 +9,19 @@ use crate::expression::Symbol;
 use crate::novelty::Side;
 use crate::path::Path;
 
-/// Inputs that are asked for, for one edge and one number of digits.
+/// The maximum number of lengthened inputs that are requested for one branch edge and one number of digits.
 const MAX_ATTEMPTS: u8 = 3;
-/// Digits up to which a number grows: for an edge of the program, and for one in a library.
+/// The maximum number of digits to which a number grows: for a branch edge in the program's own code, and for one in a library.
 const MAX_DIGITS: [u32; 2] = [19, 6];
-/// Numbers of one condition that grow.
+/// The maximum number of input numbers in one branch condition that are lengthened.
 const MAX_NUMBERS: usize = 2;
 
-/// A number in the input of a run.
+/// A number in the input of a run that should get one more digit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShortNumber {
-    /// The run.
+    /// The run whose input contains the number.
     pub parent: u32,
-    /// The first digit.
+    /// The input byte that holds the number's first digit.
     pub start: Symbol,
 }
 
@@ -31,7 +31,7 @@ impl Search {
         std::mem::take(&mut self.short_numbers)
     }
 
-    /// The other edge of the constraint at `position` is infeasible on this path.
+    /// Requests one more digit for the numbers in the constraint at `position`, whose other branch edge is infeasible on this path.
     pub(super) fn lengthen_numbers(&mut self, parent: u32, path: &Path, position: usize) {
         let constraint = &path.constraints[position];
         let side = Side::of(constraint).other();
