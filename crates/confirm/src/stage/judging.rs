@@ -1,4 +1,4 @@
-//! What a test's harness and the user's oracles say about a run that has ended.
+//! Applies a test harness's rules and the user's oracles to a run that has ended.
 
 use super::Stage;
 use crate::outcome::log::Visible;
@@ -10,7 +10,7 @@ use crate::run::{End, Run, RunError, StopReason};
 use std::time::Instant;
 
 impl Stage {
-    /// What a script judges of a run by its own rules, if the test has such a script.
+    /// The exit status, output and files of a run that a test script judges by its own rules. `None` if the test has no such script.
     pub fn visible(&self, run: &Run) -> Option<Visible> {
         let harness = self.harness.as_ref()?;
         let read = |output: &Output| {
@@ -27,7 +27,7 @@ impl Stage {
         })
     }
 
-    /// See [`Run::judgement`](crate::run::Run::judgement).
+    /// Judges a run by the rules of the test's harness, if it has any that apply. See [`Run::judgement`](crate::run::Run::judgement).
     pub(super) fn judgement(
         &self,
         end: End,
@@ -57,7 +57,8 @@ impl Stage {
         Some(harness.judge(end, printed))
     }
 
-    /// What the oracles have against a run that ended with a status; an error if a check was stopped.
+    /// The reason for which the user's oracles reject a run that exited, if they do. The inner error means that a check command was
+    /// stopped.
     pub(super) fn objection(
         &self,
         end: End,

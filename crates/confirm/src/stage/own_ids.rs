@@ -5,11 +5,11 @@ use deadheat_wire::plan::{Base, Mode, Plan, Policy};
 use deadheat_wire::record::Notice;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// What a stage knows about its program's use of ids.
+/// Tracks whether a program needs its real process and thread ids instead of the fixed ones that runs normally get.
 #[derive(Debug, Default)]
 pub(super) struct OwnIds {
     are_real: AtomicBool,
-    /// The default schedule has ended in the same way with both kinds of id, or has passed with fixed ones.
+    /// Whether the ids have been checked: the default schedule has passed with fixed ids, or has been run with both fixed and real ones.
     are_checked: AtomicBool,
 }
 
@@ -24,7 +24,7 @@ fn has_default_schedule(plan: &Plan) -> bool {
 }
 
 impl OwnIds {
-    /// For a program whose ids other processes know, if they `are_real`.
+    /// The initial state. `are_real` is set for a program that needs its real ids from the start, because other processes know them.
     pub fn new(are_real: bool) -> OwnIds {
         OwnIds {
             are_real: are_real.into(),
@@ -32,7 +32,7 @@ impl OwnIds {
         }
     }
 
-    /// The plan with the kind of ids that the program gets now.
+    /// Adjusts a plan to the kind of process and thread ids, real or fixed, that the program currently gets.
     pub fn apply(&self, plan: Plan) -> Plan {
         match self.are_real.load(Relaxed) {
             true => plan.with_real_ids(),
@@ -40,7 +40,7 @@ impl OwnIds {
         }
     }
 
-    /// Makes a run, and makes it again with real ids if the fixed ones have ended it or may have failed it.
+    /// Makes a run, and repeats it with real process and thread ids if the fixed ids forced it to end or may have made it fail.
     pub fn run(&self, plan: &Plan, make: impl Fn(&Plan) -> Result<Run, RunError>) -> Result<Run, RunError> {
         let run = make(plan)?;
         let (records, with_real_ids) = (&run.records, || make(&plan.clone().with_real_ids()));

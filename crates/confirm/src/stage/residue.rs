@@ -1,4 +1,4 @@
-//! Lets a server keep a [`Residue`] of its runs, and tells which runs could have noticed that.
+//! Lets a fork server keep a [`Residue`] (state left over from its runs), and determines which runs could have noticed it.
 
 use super::Stage;
 use crate::run::network::Remains;
@@ -9,24 +9,26 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{MutexGuard, PoisonError};
 
-/// Whether a run with these records could have noticed it. That is assumed if the runtime has not seen or recorded all.
+/// Whether a run with these records could have noticed this leftover state. That is assumed if the runtime has not seen or recorded
+/// everything.
 fn may_notice(records: &Records, residue: Residue) -> bool {
     let is_unseen = records.lost > 0 || !records.helpers.is_empty() || !records.uncontrolled.is_empty();
     is_unseen || records.may_notice.contains(&residue)
 }
 
 impl Stage {
-    /// The kinds that some run of this stage could have noticed. Its further runs get servers without those.
+    /// The kinds of leftover state that some run of this program could have noticed. Its further runs get fork servers without them.
     fn avoided(&self) -> MutexGuard<'_, BTreeSet<Residue>> {
         self.serving.avoided.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the server can make a run of this stage.
+    /// Whether the fork server is free of all leftover state that this program's runs could notice.
     pub(super) fn accepts_residue_of(&self, server: &Server) -> bool {
         self.avoided().is_disjoint(&server.residue)
     }
 
-    /// Whether the server's run with these records must be repeated by another server.
+    /// Whether the run with these records could have noticed state that earlier runs left in the server, and must be repeated on another
+    /// one.
     pub(super) fn is_disturbed(&self, server: &Server, records: &Records) -> bool {
         let all = [Residue::Ports, Residue::Libraries].into_iter();
         let noticed = BTreeSet::from_iter(all.filter(|residue| may_notice(records, *residue)));
@@ -34,7 +36,7 @@ impl Stage {
         !noticed.is_disjoint(&server.residue)
     }
 
-    /// Notes what a run with these records has left in the server, as far as this stage accepts that.
+    /// Notes the state that a run with these records has left in the fork server, for the kinds that this program's runs do not notice.
     pub(super) fn keep_residue(&self, server: &mut Server, records: &Records) {
         let avoided = self.avoided().clone();
         // The runtime does not see the sockets of a program that makes its own system calls.

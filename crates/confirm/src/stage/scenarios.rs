@@ -1,4 +1,4 @@
-//! Judges the execution of a scenario by serial runs of the same program.
+//! Judges a concurrent execution of a generated test's scenario by comparing it with serial runs of the same program.
 //!
 //! The stage makes those runs when it first needs them. So a replay, a bundle and a rebuilt program are judged by their own code, and
 //! no expected result is stored.
@@ -16,16 +16,16 @@ use deadheat_wire::scenario::{self, Values};
 /// One generated test of a program.
 #[derive(Clone, Debug)]
 pub struct GeneratedTest {
-    /// How many begin before it.
+    /// The number of generated tests that begin before this one in the program.
     pub number: u32,
-    /// Rust's test harness would start a thread for it.
+    /// Whether Rust's test harness would start a thread for this test.
     pub has_harness_thread: bool,
-    /// Its operations.
+    /// The description of the test's operations.
     pub description: Description,
 }
 
 impl GeneratedTest {
-    /// The values of a plan that asks the test for these scenarios.
+    /// The input values with which a plan asks the test to execute these scenarios.
     pub fn request(&self, mode: &str, scenarios: &[Scenario]) -> Values {
         let texts = scenarios.iter().map(|scenario| scenario.text(&self.description));
         let values = scenario::values(
@@ -40,21 +40,21 @@ impl GeneratedTest {
     }
 }
 
-/// The scenario that a run has executed.
+/// The scenario of a generated test that a run has executed, with the history of its calls.
 #[derive(Clone, Debug)]
 pub struct Executed {
-    /// Its test.
+    /// The generated test that the scenario belongs to.
     pub test: GeneratedTest,
-    /// Its calls.
+    /// The calls that the threads were asked to make.
     pub scenario: Scenario,
-    /// What they returned.
+    /// What the calls returned, and when.
     pub history: History,
-    /// See [`Check::is_real_time`].
+    /// Whether the real-time order of the calls must be respected, which holds if the run has no stale reads. See [`Check::is_real_time`].
     pub is_real_time: bool,
 }
 
 impl Executed {
-    /// None if a plan with these values asks for no scenario, or if the run did not come to it.
+    /// Extracts the executed scenario from a run. `None` if a plan with these values asks for no scenario, or if the run did not reach it.
     pub fn of(run: &Run, values: &Values) -> Option<Executed> {
         let (number, request) = scenario::request(values)?;
         let description = run.records.generated.tests().next()??;
@@ -78,7 +78,7 @@ impl Executed {
         })
     }
 
-    /// The verdict on it, with the exemptions of `rules`. The `excused` calls may count as not made.
+    /// Checks this execution against serial runs, with the exemptions of `rules`. The `excused` calls may count as not made.
     pub fn verdict(&self, stage: &Stage, rules: &Description, excused: &[usize]) -> Verdict {
         let check = Check {
             test: rules,
@@ -100,7 +100,8 @@ impl Executed {
 }
 
 impl Stage {
-    /// Has further runs forked where a generated test begins, if a run that only described it has shown that they can be served.
+    /// Makes further runs fork at the point where a generated test begins, if `described`, the records of a run that only described the
+    /// test, show that a fork server can be used.
     pub fn serve_scenarios(&self, described: &Records) {
         self.serve(described);
         if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
@@ -108,7 +109,7 @@ impl Stage {
         }
     }
 
-    /// Records the verdict on a run's scenario. A run that is stuck where a serial run is too has passed.
+    /// Records the verdict on a run's scenario. A stuck run passes if a serial run gets stuck at the same place.
     pub(super) fn judge_scenario(&self, run: &mut Run, values: &Values) {
         let how = run.records.ended.as_ref().map(|ended| ended.how);
         let is_stuck = matches!(how, Some(EndKind::Deadlock | EndKind::Hang));

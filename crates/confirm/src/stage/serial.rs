@@ -1,7 +1,7 @@
-//! Makes and keeps the serial runs of scenarios.
+//! Makes and caches the serial runs of a generated test's scenarios, which concurrent runs are compared with.
 //!
-//! Each order is a run of its own, so that it begins in the same state as a concurrent run, and is made only when a history needs it.
-//! A test with an older copy of `deadheat-api` can only make all orders in one run.
+//! Each order of the calls is a run of its own, so that it begins in the same state as a concurrent run. It is made only when the check of
+//! a history needs it. A test with an older copy of `deadheat-api` can only make all orders in one run.
 
 use super::scenarios::GeneratedTest;
 use super::{End, Executor, Run, RunError, Stage};
@@ -17,36 +17,36 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The most histories that are kept.
+/// The maximum number of histories of serial runs that are cached.
 const CAPACITY: usize = 20_000;
 
 #[derive(Debug, Default)]
 struct Kept {
-    /// The histories of each request; none if it crashes.
+    /// The cached histories for each request, or `None` if its run crashes.
     runs: HashMap<Values, Option<SerialRuns>>,
     histories: usize,
-    /// The numbers of the tests and operations whose results were not compared.
+    /// The operations whose results vary between serial runs and so were not compared: test number, reason and operation index.
     varying: BTreeSet<(u32, Variation, usize)>,
-    /// The tests and scenarios in which that happened.
+    /// The test numbers and scenarios in which some result was not compared, because it varies between serial runs.
     uncompared: HashSet<(u32, Scenario)>,
-    /// The runs that were not made because the stage was stopped.
+    /// The number of serial runs that were not made because the stage was stopped.
     refused: u64,
 }
 
 /// Why results differ between serial runs of the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Variation {
-    /// They differ in a repetition.
+    /// The results differ when the same run is repeated.
     Repetition,
-    /// They differ if the threads have other numbers.
+    /// The results differ if the threads have other numbers.
     ThreadNumbers,
 }
 
-/// What a stage knows of serial runs.
+/// The cached serial runs of a program's generated tests, which serve as the specification for concurrent runs.
 #[derive(Debug, Default)]
 pub(super) struct Specifications(Mutex<Kept>);
 
-/// The serial runs of one test's scenarios.
+/// Provides the serial runs of one generated test's scenarios, from the cache or by making them.
 #[derive(Clone, Copy)]
 pub struct Serial<'a> {
     stage: &'a Stage,
@@ -54,14 +54,14 @@ pub struct Serial<'a> {
 }
 
 impl Stage {
-    /// See [`Serial`].
+    /// Gives access to the serial runs of this generated test's scenarios. See [`Serial`].
     pub fn serial<'a>(&'a self, test: &'a GeneratedTest) -> Serial<'a> {
         Serial { stage: self, test }
     }
 }
 
 impl Executor<'_> {
-    /// A run under the default schedule with these values, which is not judged.
+    /// Makes a run under the default schedule with these input values, and does not judge its scenario.
     pub fn run_serially(self, values: Values) -> Result<Run, RunError> {
         let plan = Plan {
             values,
@@ -78,8 +78,8 @@ impl Executor<'_> {
     }
 }
 
-/// If a serial run has crashed after a call went on beside a blocked one, the crash may need that concurrency. It is then noted in the
-/// run's last history as a panic of the last call. Returns whether it was.
+/// If a serial run crashed after a call overlapped with a blocked one, the crash may depend on that concurrency. It is then noted in the
+/// run's last history as a panic of the last call. Returns whether the crash was such a one.
 pub fn note_concurrent_crash(run: &Run, history: &mut History) -> bool {
     let has_overlap = (0..history.entries.len()).any(|call| history.overlaps(call));
     let is_concurrent = has_overlap && Outcome::of(run).as_harm().is_some();
@@ -107,7 +107,7 @@ impl Serial<'_> {
         self.test.description.revision >= 2
     }
 
-    /// The histories of one request; none if it crashes or is stopped.
+    /// The histories of the serial runs for one request, cached if possible. `None` if the run crashes or is stopped.
     fn request(&self, mode: &str, scenario: &Scenario) -> Option<SerialRuns> {
         let scenarios = std::slice::from_ref(scenario);
         let request = self.test.request(mode, scenarios);
@@ -143,7 +143,7 @@ impl Serial<'_> {
         self.request(format!("{ORDER} {} {variant}", numbers(order)).trim_end(), scenario)
     }
 
-    /// The runs in every order, and the first again. None if one crashes or is stopped.
+    /// The serial runs of a scenario in every order, followed by the first order again. `None` if one crashes or is stopped.
     pub fn all(mut self, scenario: &Scenario) -> Option<SerialRuns> {
         if !self.has_single_runs() {
             return self
@@ -154,7 +154,7 @@ impl Serial<'_> {
         all.map(|order| self.run(scenario, &order, &[])).collect()
     }
 
-    /// The operations whose results have varied so far for this reason.
+    /// The indices of the operations whose results were not compared so far, because they vary between serial runs for this reason.
     pub fn uncompared(&self, reason: Variation) -> Vec<usize> {
         let kept = self.kept();
         let own = kept
@@ -164,12 +164,12 @@ impl Serial<'_> {
         own.map(|(.., operation)| *operation).collect()
     }
 
-    /// The runs that were not made so far because the stage was stopped.
+    /// The number of serial runs that were not made so far because the stage was stopped.
     pub(super) fn refused(&self) -> u64 {
         self.kept().refused
     }
 
-    /// Whether every result of this scenario that counts has been compared so far.
+    /// Whether every result of this scenario, apart from those of ignored operations, has been compared with serial runs so far.
     pub fn has_compared_all(&self, scenario: &Scenario) -> bool {
         !self.kept().uncompared.contains(&(self.test.number, scenario.clone()))
     }
@@ -225,7 +225,8 @@ impl Specification for Serial<'_> {
         runs.first().cloned()
     }
 
-    /// If a result depends on thread numbers, so may the state that any other call sees.
+    /// The operations whose results vary between serial runs. If one depends on thread numbers, all are returned, because so may the state
+    /// that any other call sees.
     fn varying(&mut self, scenario: &Scenario) -> Vec<usize> {
         let (repeated, numbered) = (
             self.varying_in_repetition(scenario),

@@ -1,7 +1,7 @@
-//! Runs that change files which other runs see. That happens outside the overlays or the working copy.
+//! Handles runs that change files which other runs see, that is, files outside the overlays or the working copy.
 //!
-//! Such runs are made one at a time. One that fails may skip its clean-up, and later runs would then fail under any
-//! schedule. So each unusual end is followed by a baseline run, which must end as it did before.
+//! Such runs are made one at a time. One that fails may skip its clean-up, and later runs would then fail under any schedule. So each run
+//! with an unusual outcome is followed by a run under the default schedule, which must have the same outcome as before.
 
 use super::{Run, RunError, Stage};
 use crate::outcome::Outcome;
@@ -10,15 +10,16 @@ use deadheat_wire::plan::Plan;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-/// Indexed by a hash of the path, so that tests which change the same file first take turns too.
+/// The locks that serialise runs which change a shared file. They are indexed by a hash of the path of the first changed file, so that
+/// different tests with the same file exclude each other too.
 static TURNS: [Mutex<()>; 256] = [const { Mutex::new(()) }; 256];
 
 #[derive(Debug, Default)]
 pub(super) struct SharedFiles {
-    /// The first one that a run of this program changed, under any input.
+    /// The first shared file that a run of this program changed, under any input.
     first: Arc<OnceLock<String>>,
     baseline: OnceLock<(Plan, Outcome)>,
-    /// Those of the first run.
+    /// The uninstrumented child processes of the first run.
     helpers: OnceLock<Helpers>,
 }
 
@@ -30,7 +31,8 @@ impl SharedFiles {
         }
     }
 
-    /// Waits until no other run that changes the file is going on.
+    /// Waits until no other run that changes the same shared file is going on, and returns the lock. `None` if no shared file has been
+    /// changed.
     pub(super) fn take_turn(&self) -> Option<MutexGuard<'static, ()>> {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(self.first.get()?);
         Some(
@@ -42,24 +44,24 @@ impl SharedFiles {
 }
 
 impl Stage {
-    /// The first file that a run changed for all other runs.
+    /// The first file that a run has changed outside its isolation, so that all other runs see the change.
     pub fn shared_file(&self) -> Option<&str> {
         self.shared_files.first.get().map(String::as_str)
     }
 
-    /// The child processes without control of the first run.
+    /// The uninstrumented child processes of the first run.
     pub fn first_helpers(&self) -> Helpers {
         self.shared_files.helpers.get().cloned().unwrap_or_default()
     }
 
-    /// All baseline runs of this plan had this outcome.
+    /// Notes that all baseline runs of this plan had this outcome, so that a later check of shared files can compare with it.
     pub(crate) fn expect_of_baseline(&self, plan: &Plan, outcome: &Outcome) {
         self.shared_files
             .baseline
             .get_or_init(|| (plan.clone(), outcome.clone()));
     }
 
-    /// Fails if shared files have changed how the program ends. The caller still has the run's turn.
+    /// Returns an error if changes to shared files have changed the program's outcome. The caller still holds the lock from `take_turn`.
     pub(super) fn check_shared_files(&self, run: &Run) -> Result<(), RunError> {
         let helpers = Helpers::of(&run.records, &self.program.directory, self.scratch.root());
         if let Some(file) = run.records.shared_file.as_ref().or(helpers.changed.as_ref()) {

@@ -11,27 +11,29 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// A stage whose runs use more paths than this has no usage.
+/// If the runs of a program use more paths than this, its usage counts as incomplete and is not reported.
 const MAX_FILES: usize = 10_000;
 
-/// The union over all runs. Paths are those of the real file system; the files that belong to single runs are left out.
+/// The functions, files and environment variables that any run of a program has used. Paths are those of the real file system; files that
+/// are private to single runs are left out.
 #[derive(Clone, Debug)]
 pub struct Usage {
     /// A time before the first run.
     pub since: SystemTime,
     /// The executables and libraries of all processes.
     pub loaded: BTreeSet<PathBuf>,
-    /// For each instrumented one, the marks of the functions that were entered; none if a process did not report them.
+    /// For each instrumented executable or library, a bitmap of the functions that were entered, or `None` if a process did not report it.
     pub marks: BTreeMap<PathBuf, Option<Vec<u8>>>,
-    /// Other paths.
+    /// The other paths that the runs have used, and how.
     pub files: BTreeMap<PathBuf, FileUse>,
-    /// The names of environment variables.
+    /// The names of the environment variables that the runs have read.
     pub variables: BTreeSet<OsString>,
     /// The names of libraries that were searched for.
     pub libraries: BTreeSet<OsString>,
     /// The programs that processes tried to start: paths, or names to search for.
     pub programs: BTreeSet<PathBuf>,
-    /// Those of `files` that lie outside the runs' directories. Each run repeats the hundreds of a Python start-up, and paths compare slowly.
+    /// The entries of `files` that lie outside the runs' directories, keyed by raw bytes for speed. Each run repeats the hundreds of paths
+    /// of a Python start-up, and comparing `Path`s is slow.
     noted: HashMap<Vec<u8>, FileUse>,
     has_runs: bool,
     is_incomplete: bool,
@@ -113,7 +115,7 @@ fn union(mut bits: Vec<u8>, more: &[u8]) -> Vec<u8> {
     bits
 }
 
-/// The path that a run's path stands for. In a run's own directory only the working copy has one.
+/// The path in the real file system that a path in a run stands for. Within a run's own directory, only the working copy has one.
 fn real_path(path: &Path, scratch: &Path) -> Option<PathBuf> {
     let Ok(own) = path.strip_prefix(scratch) else {
         return Some(path.into());

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::sync::PoisonError;
 
 impl Stage {
-    /// The variables that the runs have asked for so far, and those that the user's commands for a run expand.
+    /// The names of the environment variables that the runs have read so far, and of those that the user's setup, check and client commands
+    /// expand.
     pub fn asked_variables(&self) -> VariableNames {
         let mut names = self.variables.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let options = &self.options;
@@ -19,7 +20,7 @@ impl Stage {
         names
     }
 
-    /// Adds what a controlled run has asked for.
+    /// Adds the environment variables that a controlled run has read, or that the commands it launched expand.
     pub(super) fn note_variables(&self, records: &Records) {
         let mut names = self.variables.lock().unwrap_or_else(PoisonError::into_inner);
         for used in &records.used {

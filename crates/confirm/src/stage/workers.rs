@@ -1,8 +1,8 @@
-//! The pool of workers. All runs that go on at the same time are made by its threads.
+//! The pool of worker threads, which make all runs that go on in parallel.
 
 use std::sync::{Mutex, PoisonError};
 
-/// As large as the stack of a main thread, which a hunt is written for.
+/// The stack size of a worker thread: as large as that of a main thread, which the code of a hunt assumes.
 pub const STACK: usize = 8 << 20;
 
 /// Calls `work` on `count` threads at once, this one included.

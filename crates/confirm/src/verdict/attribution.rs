@@ -1,7 +1,7 @@
 //! Decides whether a failure is attributed to a race.
 //!
-//! It is attributed only if a run that reverses this race and holds the rest of the schedule ends cleanly (`cause.rs`). If
-//! that run cannot be made or drifts, the race stays real and the failure is a finding of its own.
+//! A failure is attributed only if a run that reverses this race and keeps the rest of the schedule passes (`cause.rs`). If that run cannot
+//! be made, or reorders other conflicting events too, the race stays real and the failure is a finding of its own.
 
 use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
@@ -14,7 +14,8 @@ use deadheat_model::{Evidence, Harm};
 use deadheat_wire::plan::Plan;
 
 impl Judge<'_> {
-    /// Whether reversing this meeting alone removes the failure of a run. False if that could not be shown.
+    /// Whether the run's failure goes away if only the occurrence of the race with this `number` is reversed. False if that could not be
+    /// shown.
     pub(super) fn decides(&self, case: &Case, plan: &Plan, run: &Run, number: u32) -> Result<bool, RunError> {
         let Some(meeting) = meetings(&case.targets, run).find(|m| m.number == number) else {
             return Ok(false);
@@ -33,7 +34,8 @@ impl Judge<'_> {
         Ok(reversed.is_some_and(|reversed| !ends_badly(&reversed)))
     }
 
-    /// Makes a failing run the case's execution, if it repeats. `other` passes with the other order of this meeting.
+    /// Attributes a failing run to the race of `case` and makes it the proof, if the run can be reproduced. `other` is the run that passes
+    /// with the accesses of the race's occurrence `meeting` in the opposite order.
     pub(super) fn attribute(
         &self,
         case: &mut Case,
@@ -51,7 +53,8 @@ impl Judge<'_> {
         Ok(true)
     }
 
-    /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.
+    /// Decides whether a run's failure is attributed to the racing pair: it is if the order at the race's last occurrence, or else at its
+    /// first, causes the failure.
     pub(super) fn weigh(&self, case: &mut Case, plan: &Plan, run: &Run, harm: Harm) -> Result<(), RunError> {
         let ends: Vec<u32> = orders::ends(&case.targets, run).iter().map(|m| m.number).collect();
         for number in ends.into_iter().rev() {

@@ -1,4 +1,4 @@
-//! Whether a run in which one race was reversed kept the rest of the original schedule.
+//! Checks whether a run in which one race was reversed kept the rest of the original schedule.
 //!
 //! Two runs of a program compute the same if every pair of conflicting events has the same order in both (Mazurkiewicz
 //! equivalence). A reversed run *drifts* if it changes the order of any such pair that does not include the moved
@@ -16,7 +16,7 @@ use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{Meeting, Step, StepKind};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-/// When an event took effect: the scheduling point at which its thread went on, then its position in the log.
+/// When an event took effect: the scheduling point at which its thread continued, and then the event's position in the log.
 type Time = (u64, usize);
 
 /// The time of an event that did not take effect before the run ended.
@@ -30,7 +30,7 @@ enum Operand {
     Memory(SiteId, u64),
 }
 
-/// An event's thread, kind and operand, and the number of equal events before it.
+/// Identifies an event across runs: its thread, kind and operand, and the number of equal events before it.
 type Identity = (ThreadId, StepKind, Operand, usize);
 
 struct Event<'a> {
@@ -39,13 +39,13 @@ struct Event<'a> {
     time: Time,
 }
 
-/// The events of one process in a run, in the order in which the threads came to them.
+/// The events of one process in a run, in the order in which the threads reached them.
 pub(crate) struct EventLog<'a> {
     events: Vec<Event<'a>>,
 }
 
 impl<'a> EventLog<'a> {
-    /// The log of a run whose plan asked for one.
+    /// The event log of one process, from the records of a run whose plan asked for a trace.
     pub(crate) fn of(records: &'a Records, process: ProcessName) -> EventLog<'a> {
         let own = records.processes.iter().find(|p| p.name == process);
         EventLog::new(own.map_or(&[], |p| &p.steps), records.switches_of(process))
@@ -100,8 +100,8 @@ impl<'a> EventLog<'a> {
         self.events.len()
     }
 
-    /// Whether `reversed` orders some conflicting events otherwise than this run, apart from the access that came second
-    /// at this run's meeting.
+    /// Whether `reversed` orders some conflicting events differently from this run, apart from the access that came second in this run's
+    /// occurrence of the race, `meeting`.
     pub(crate) fn drifts_in(&self, reversed: &EventLog<'_>, meeting: &Meeting) -> bool {
         let second = match meeting.arriving_first {
             true => &meeting.postponed.access,
@@ -159,7 +159,7 @@ impl<'a> EventLog<'a> {
     }
 }
 
-/// For one location: the latest original time among each thread's reads and among its writes so far.
+/// For one memory location or object: the latest time in the original run among each thread's reads so far, and among its writes.
 #[derive(Default)]
 struct History(Vec<(ThreadId, bool, Time)>);
 
@@ -231,7 +231,7 @@ mod tests {
         (steps, switches)
     }
 
-    /// The second event of the original run is the moved one.
+    /// Whether `reversed` reorders conflicting events of `original`, apart from the moved access, which is the second event of `original`.
     fn drifts(original: &str, reversed: &str) -> bool {
         let (original, reversed) = (run(original), run(reversed));
         let [original, reversed] = [&original, &reversed].map(|run| EventLog::new(&run.0, run.1.iter()));

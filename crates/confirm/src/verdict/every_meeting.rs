@@ -1,4 +1,4 @@
-//! Proves the meetings of a pair one by one. In library code or a helper, each may belong to another caller.
+//! Proves each occurrence of a racing pair separately. In library code or a helper function, each may belong to a different caller.
 
 use crate::outcome::Outcome;
 use crate::run::RunError;
@@ -10,12 +10,12 @@ use deadheat_model::Evidence;
 use deadheat_wire::plan::Targets;
 use std::collections::HashSet;
 
-/// The maximum number of meetings that one run proves.
+/// The maximum number of occurrences of a racing pair that one run proves.
 const MAX_MEETINGS: usize = 64;
 
 impl Judge<'_> {
-    /// Makes the directed run with this number. If the pair meets and the run repeats, returns the execution and the
-    /// meetings that it proves, one for each two stacks.
+    /// Makes the run with this number among those directed at a racing pair. If both threads pause at the accesses and the run can be
+    /// reproduced, returns the proof and the numbers of the proven occurrences, one for each distinct pair of stacks.
     pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Proof, Vec<u32>)>, RunError> {
         let plan = self.rules.directed(pair, number);
         let Some(run) = self.executor.try_run(&plan)? else {

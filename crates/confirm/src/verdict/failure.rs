@@ -1,6 +1,6 @@
-//! Proves the signs of runs: failures, uses of freed blocks, and misuses of synchronisation.
+//! Proves the symptoms that runs have shown: failures, uses of freed blocks, and misuses of synchronisation.
 //!
-//! The plan of a run says how it differs from a plain one, and so what its proof has to try first.
+//! The plan of a run says how it differs from an ordinary execution, and thus what its proof has to try first.
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
@@ -25,9 +25,9 @@ use deadheat_wire::record::EndKind;
 pub struct ProvenFailure {
     /// How the run ended.
     pub outcome: Outcome,
-    /// The same, as a report names it.
+    /// The outcome as a report describes it.
     pub harm: Harm,
-    /// The execution.
+    /// The reproduced execution that shows the failure.
     pub proof: Proof,
 }
 
@@ -48,7 +48,8 @@ impl ProvenFailure {
     }
 }
 
-/// The proof of how a run ends. A hang must also last under a larger bound.
+/// Proves the outcome of a run by repeating the run. A hang must also persist under a larger bound. `None` if the outcome is not
+/// reproduced.
 pub fn happened(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<Option<Proof>, RunError> {
     // The threads of a parent go on in real time while its child works, so only the schedule of the child that fails must repeat.
     let failed_child = |run: &Run| {
@@ -68,14 +69,14 @@ pub fn happened(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<Option
     }
 }
 
-/// The mode of a run without detection that sees every second `free` and every fault in a freed block.
+/// The mode of a run without race detection that catches every double `free` and every fault in a freed block.
 fn plain_mode() -> Mode {
     plans::baseline().mode
 }
 
 impl Judge<'_> {
-    /// Hands the signs of a search's run to the log. A check that failed after a long stall may hide the same failure without one,
-    /// so such a plan is run again with its stalls limited.
+    /// Adds the signs (symptoms) of a search's run to the log. A check that failed after a long stall may hide the same failure without a
+    /// stall, so such a plan is run again with its stalls limited.
     pub fn submit(&self, plan: &Plan, run: &Run) -> Result<(), RunError> {
         self.executor.submit(plan, run);
         let may_stall = plan.extension.second.stall_limit.is_none() && plan.extension.third.min_wait_ns == 0;
@@ -88,7 +89,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// How a run's end counts as a failure. A deadlock or a hang is one although the baseline runs show it too.
+    /// The failure that a run's outcome counts as, if any. A deadlock or a hang counts even if the baseline runs show it too.
     pub fn harm(&self, run: &Run) -> Option<Harm> {
         match Outcome::of(run) {
             _ if freed_use::waits_in_freed_block(&run.records) => None,
@@ -98,7 +99,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The failure of this run, if it has one that repeats and needs no long stall.
+    /// Proves the failure of this run, if it has one that can be reproduced and needs no long stall.
     fn failure(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
         let Some(harm) = self.harm(run).filter(|_| !is_stalled_failure(run)) else {
             return Ok(None);
@@ -112,7 +113,8 @@ impl Judge<'_> {
         run.map_or(Ok(None), |run| self.failure(plan, &run))
     }
 
-    /// Proves a [`Sign::Failure`]. The result may end in another way, since a use of a freed block is reported as that.
+    /// Proves a [`Sign::Failure`]. The proven run may fail in another way, because a failure after a use of a freed block is reported as
+    /// that use.
     pub fn prove_failure(&self, Example { plan, run }: &Example) -> Result<Option<ProvenFailure>, RunError> {
         if !choices(run).is_empty() {
             return self.prove_with_fewest_stale_reads(plan, run);
@@ -131,7 +133,8 @@ impl Judge<'_> {
         better.map_or_else(|| self.failure(plan, run), |failure| Ok(Some(failure)))
     }
 
-    /// Proves the failure of a detection run without its detecting bodies. They have larger frames, and no quarantine.
+    /// Proves the failure of a detection run in a run that does not use the function bodies with race checks. Those bodies have larger
+    /// stack frames, and freed blocks are not quarantined.
     pub fn prove_without_detection(&self, Example { plan, run }: &Example) -> Result<Option<ProvenFailure>, RunError> {
         let (plain, default) = (self.plain_plan(plan, run), &self.baseline.fifo_plan);
         for plan in [with_reuse(default, true), plain.clone(), with_reuse(&plain, true)] {
@@ -142,7 +145,7 @@ impl Judge<'_> {
         Ok(None)
     }
 
-    /// The plan of a run without detection that has the schedule of this one.
+    /// The plan for a run without race detection that has the same schedule as `run`.
     fn plain_plan(&self, plan: &Plan, run: &Run) -> Plan {
         let schedule = recorded_schedule(plan, &run.records);
         let plain = self.rules.plan.scheduled(plain_mode(), schedule);
@@ -153,13 +156,13 @@ impl Judge<'_> {
         }
     }
 
-    /// Proves a use of a freed block under the schedule of a detection run, in a run that has the quarantine.
+    /// Proves a use of a freed block under the schedule of a detection run, in a run that quarantines freed blocks.
     pub fn prove_freed_use(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
         let plan = self.plain_plan(plan, run);
         self.freed_use_in(&plan, &self.executor.run(&plan)?)
     }
 
-    /// The use of a freed block in this run, if it repeats.
+    /// Proves the use of a freed block that this run ended with, if there is one and it can be reproduced.
     pub(super) fn freed_use_in(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
         match Outcome::of(run) {
             Outcome::FreedUse { .. } => self.failure(plan, run),
@@ -167,7 +170,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The plan of a run that watches these statements, with the schedule and the stale reads of this one.
+    /// The plan for a run that monitors the statements in `targets`, with the same schedule and stale reads as `run`.
     pub fn watching(&self, plan: &Plan, run: &Run, targets: Targets) -> Plan {
         Plan {
             mode: Mode::Confirm(targets),
@@ -194,7 +197,7 @@ impl Judge<'_> {
         fewest.map_or(Ok(None), |(plan, run)| self.failure(&plan, &run))
     }
 
-    /// Proves a [`Sign::BaselineUse`]. The run of the result has only that use.
+    /// Proves a [`Sign::BaselineUse`]: a use of a freed block under the default schedule. The run in the result lists only that use.
     pub fn prove_baseline_use(&self, sign: &Sign, example: &Example) -> Result<Option<ProvenFailure>, RunError> {
         let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
         let uses = |run: &Run| {
@@ -213,7 +216,7 @@ impl Judge<'_> {
         }))
     }
 
-    /// Proves a [`Sign::Misuse`].
+    /// Proves a misuse of synchronisation, [`Sign::Misuse`], by repeating the run that showed it.
     pub fn prove_misuse(&self, sign: &Sign, example: &Example) -> Result<Option<Proof>, RunError> {
         let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
         let shows = |run: &Run| (run.records.misuses.iter()).any(|misuse| sign.is_same(&Sign::of_misuse(misuse)));
@@ -221,7 +224,8 @@ impl Judge<'_> {
         Ok(repeated.and_then(|repeated| repeated.proof(Evidence::Happened, shows)))
     }
 
-    /// Makes a run that follows a [`Sign::Overdue`] as far as it came, and then lets no thread starve. Its signs go to the log.
+    /// Replays a run that was killed or stopped ([`Sign::Overdue`]) as far as it got, and continues under a fair schedule. The signs of the
+    /// new run go to the log.
     pub fn continue_overdue(&self, Example { plan, run }: &Example) -> Result<Run, RunError> {
         let mut plan = plans::continued_fairly(plan, run);
         plan.extension.second.max_steps = 0;

@@ -2,12 +2,12 @@
 
 pub use crate::run::plans::RUNAWAY_FACTOR;
 
-/// The most things of one kind that a hunt examines one by one, such as different failures or suppressed races. Without it, a program whose
-/// exit status varies freely would never let the search end.
+/// The maximum number of items of one kind that a hunt examines one by one, such as different failures or suppressed races. Without this
+/// limit, a program whose exit status varies freely would never let the search end.
 pub const MAX_EXAMINED: usize = 32;
-/// The different deadlocks that the tries of lock cycles add to a report, and the failures that its notices list.
+/// The maximum number of different deadlocks that attempts to prove lock cycles add to a report, and of failures that its notices list.
 pub const BAD_RUNS: usize = 4;
-/// The runs that look for a shorter schedule of a failure, or for fewer stale reads.
+/// The maximum number of runs that look for a shorter schedule of a failure, or for fewer stale reads.
 pub const MINIMISING_RUNS: u32 = 64;
-/// A repetition of a run may take this many times as long to get as far.
+/// A repetition of a run may take this many times as long as the original to get equally far.
 pub const SLOWDOWN: u32 = 3;

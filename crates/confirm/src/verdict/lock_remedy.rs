@@ -1,7 +1,8 @@
 //! Finds a change of locking that removes a race, by further directed runs.
 //!
-//! A lock that one access holds is added at the other. That fails if the program then deadlocks, fails, or still races. If no lock can be
-//! added, a thread may have unlocked one too early: each meeting then needs the other thread to take that lock in between.
+//! A lock that one access holds is added at the other access. The attempt fails if the program then deadlocks, fails, or still races. If no
+//! lock can be added, a thread may have unlocked one too early: each occurrence of the race then needs the other thread to take that lock
+//! in between.
 
 use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
@@ -13,13 +14,13 @@ use deadheat_wire::extension::AddedLock;
 use deadheat_wire::plan::{Plan, Targets};
 use deadheat_wire::record::{Held, Meeting, Memory, Step, StepKind, Witness};
 
-/// The most locks that are tried.
+/// The maximum number of locks that are tried as a fix for one race.
 const MAX_LOCKS: usize = 3;
-/// A race that makes the program fail gets this many times the runs.
+/// If a race makes the program fail, each possible fix is tested with this many times the usual number of runs.
 const FAILURE_FACTOR: u32 = 4;
 
 impl Judge<'_> {
-    /// The remedy of the race that `shown` proves. Each one that is considered gets this many runs.
+    /// Finds a change of locking that removes the race that `shown` proves. Each candidate change is tested with `runs` runs.
     pub fn lock_remedy(&self, pair: &Targets, shown: &Proof, runs: u32) -> Result<Option<LockRemedy>, RunError> {
         let met = meetings(pair, &shown.run)
             .next()
@@ -78,7 +79,8 @@ impl Judge<'_> {
         Ok(true)
     }
 
-    /// The unlock that has let the other thread in, before the same access at every meeting of all these runs.
+    /// Finds an unlock that comes too early and lets the other thread in. The same unlock must precede the same access at every occurrence
+    /// of the race in all these runs.
     fn early_unlock(
         &self,
         pair: &Targets,
@@ -116,7 +118,7 @@ fn missing_locks<'w>(holding: &'w Witness, lacking: &'w Witness) -> impl Iterato
     locks.map(move |lock| (lock, lacking))
 }
 
-/// Whether a step may take the lock. One that is built from atomics is taken by an access to its word.
+/// Whether a step may acquire this lock. A lock that is built from atomics is acquired by an access to its word.
 fn acquires(step: &Step, lock: &Held) -> bool {
     let address = lock.object.address;
     match step.kind {
@@ -125,7 +127,8 @@ fn acquires(step: &Step, lock: &Held) -> bool {
     }
 }
 
-/// A heap block may have another address in another schedule, and each such object has its own lock.
+/// Where the runtime finds the lock to add: relative to the access if both lie in one heap block, and otherwise at a fixed address. A heap
+/// block may have another address in another schedule, and each such object has its own lock.
 fn place_of(lock: &Held, access: &Witness, memory: &Memory) -> AddedLock {
     let address = lock.object.address;
     match memory {
@@ -136,7 +139,7 @@ fn place_of(lock: &Held, access: &Witness, memory: &Memory) -> AddedLock {
     }
 }
 
-/// The steps of a process up to this one. There are none if its trace ends earlier.
+/// The steps of a process up to the scheduling point `step`. Empty if its trace ends earlier.
 fn steps_until(run: &Run, process: usize, step: u64) -> &[Step] {
     let all = run
         .records
@@ -147,8 +150,8 @@ fn steps_until(run: &Run, process: usize, step: u64) -> &[Step] {
     &all[..all.partition_point(|own| is_covered && own.step <= step)]
 }
 
-/// The last synchronisation of one thread of a meeting, if that is an unlock after which the other thread has taken the lock,
-/// and the site of the first thread's access.
+/// If the last synchronisation of one of the two racing threads is an unlock, after which the other thread took that lock, returns the fix
+/// that moves this unlock, and the site of the unlocking thread's access.
 fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<(LockRemedy, SiteId)> {
     let of = |own: &Witness, other: &Witness| {
         let (thread, other) = (own.access.thread, other.access.thread);

@@ -1,9 +1,10 @@
-//! The memory orderings that remove a finding which needs stale reads.
+//! Finds the stronger memory orderings that remove a finding which needs stale reads.
 //!
 //! A change that forbids one execution often leaves a similar one. So the search is repeated under the change, and what it finds adds to
 //! the change, until it finds nothing. Then each ordering is left out in turn, and stays out if the search still finds nothing.
 //!
-//! Any change disturbs a recorded run. So finding nothing means something only if the same search finds it without a change.
+//! Any change disturbs a recorded run. So an unsuccessful search is evidence only if the same search reproduces the finding without a
+//! change.
 
 use crate::run::{Run, RunError};
 use crate::verdict::judge::Judge;
@@ -17,38 +18,40 @@ use deadheat_wire::weak::{AtomicOperation, Choices, WeakRun};
 use std::collections::{BTreeSet, HashMap};
 use std::num::NonZeroU64;
 
-/// An operation, and the ordering that it needs.
+/// An atomic operation, and the stronger memory ordering that it needs.
 type Strengthened = (AtomicOperation, MemoryOrder);
 
-/// Gives a number for the statement of an operation, and the key of this copy of it. None if the statement cannot be changed.
+/// Maps an atomic operation to a number for its source statement and the key of this copy of the statement. Returns `None` if the statement
+/// cannot be changed.
 type Statement<'a> = &'a mut dyn FnMut(&AtomicOperation) -> Option<(NonZeroU64, u64)>;
 
-/// The most executions that add to a change. A finding with more gets no advice.
+/// The maximum number of executions that add orderings to a proposed change. A finding that needs more gets no advice.
 const MAX_ROUNDS: usize = 12;
-/// The runs with random stale reads that must show the finding without a change.
+/// The number of runs with random stale reads that must show the finding in the unchanged program, for the search to be trusted.
 const MIN_CONTROL_HITS: usize = 2;
-/// The search under a change is so many times as long as the one without, if a test is cheap enough for so many runs.
+/// The search with changed orderings makes this many times the runs of the search without, if the test is cheap enough for `CHEAP_RUNS`
+/// runs.
 const ACCEPTING_FACTOR: u32 = 8;
 const CHEAP_RUNS: u32 = 64;
-/// The probabilities of a stale read and of a switch in the search, in 1/1024.
+/// The probabilities of a stale read that the search uses, in units of 1/1024. `SWITCHES` has those of a thread switch.
 const CHANCES: [u32; 3] = [1024, 512, 900];
 const SWITCHES: [u32; 4] = [30, 100, 300, 500];
 
-/// The search for one finding.
+/// The state of the search for memory orderings that remove one finding.
 struct Search<'a> {
     judge: Judge<'a>,
     model: MemoryModel,
     shows: &'a dyn Fn(&Run) -> bool,
-    /// The plans that have shown it, with their stale reads listed.
+    /// The plans that have shown the finding, with their stale reads listed explicitly.
     known: Vec<Plan>,
-    /// The statements by their numbers, each with the key of a copy that inlining has made. A change of the source reaches them all.
+    /// Pairs of a statement's number and the key of one inlined copy of it. A change of the source affects all copies.
     copies: BTreeSet<(u64, u64)>,
-    /// The further runs that look for it under each change.
+    /// The number of further runs that look for the finding under each change of orderings.
     runs: u32,
 }
 
 impl Judge<'_> {
-    /// The fewest orderings under which no run `shows` the finding; empty if there are none.
+    /// The smallest set of stronger memory orderings found under which no run `shows` the finding. Empty if none was found.
     pub fn strengthening(
         &self,
         (shown, shows): (&Proof, &dyn Fn(&Run) -> bool),
@@ -129,7 +132,7 @@ impl Search<'_> {
         weak
     }
 
-    /// The schedule of a known execution or a random one, with random stale reads.
+    /// A plan with random stale reads, and with either the schedule of a known execution or a random one, depending on `number`.
     fn varied(&self, number: u32) -> Plan {
         let (index, seed) = (number as usize, self.judge.rules.seed.wrapping_add(number.into()));
         let mut plan = self.known[index / 2 % self.known.len()].clone();
@@ -150,7 +153,7 @@ impl Search<'_> {
         plan
     }
 
-    /// Whether the runs with random stale reads show the finding often enough as the program is.
+    /// Whether runs with random stale reads show the finding often enough in the unchanged program.
     fn can_find(&self) -> Result<bool, RunError> {
         let mut hits = 0;
         for number in (0..self.runs).take_while(|_| !self.judge.executor.stopped()) {
@@ -163,12 +166,13 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// What a part of the change leaves of a bug is often rarer than the whole bug.
+    /// The number of runs that must miss the finding before a change is accepted. What a partial fix leaves of a bug is often rarer than
+    /// the whole bug.
     fn accepting_runs(&self) -> u32 {
         self.runs * if self.runs >= CHEAP_RUNS { ACCEPTING_FACTOR } else { 1 }
     }
 
-    /// A run that shows the finding in spite of these changes.
+    /// Searches for a run that shows the finding in spite of these changed orderings.
     fn finds(&self, changes: &[Strengthened]) -> Result<Option<(Plan, Run)>, RunError> {
         let plans = self
             .known
@@ -185,7 +189,8 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// The same with few stale reads, and with the stacks of its operations.
+    /// Searches for a run that shows the finding in spite of these changes, and reduces its stale reads. The run has the stacks of its
+    /// operations.
     fn counterexample(&self, changes: &[Strengthened]) -> Result<Option<(Plan, Run)>, RunError> {
         let Some((plan, run)) = self.finds(changes)? else {
             return Ok(None);
@@ -194,8 +199,8 @@ impl Search<'_> {
         Ok(fewest.or(Some((plan, run))))
     }
 
-    /// The `earlier` changes, and the fewest further ones that forbid this execution: first acquire and release, then sequential
-    /// consistency.
+    /// Returns the `earlier` changes plus the fewest further ones that forbid this execution. Acquire and release orderings are tried
+    /// first, then sequential consistency.
     fn forbidding(
         &self,
         plan: &Plan,
@@ -253,11 +258,11 @@ impl Search<'_> {
     }
 }
 
-/// The number of the statements that cannot be changed.
+/// The statement number that is given to all statements that cannot be changed.
 const FIXED: u64 = 0;
 
-/// The operations whose orderings could forbid a run's stale reads. Later ones are dropped first, and one fence is a smaller change than
-/// two operations.
+/// The operations whose orderings could forbid a run's stale reads. The caller drops later entries first, so fences come first: one fence
+/// is a smaller change than two operations.
 fn changeable(weak: &WeakRun) -> Vec<&AtomicOperation> {
     let mut operations: Vec<&AtomicOperation> = Vec::new();
     let is_stale = |read: &deadheat_wire::weak::StaleRead| {

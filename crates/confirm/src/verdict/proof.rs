@@ -11,35 +11,35 @@ use deadheat_model::{Evidence, ThreadId};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::{Held, Stack};
 
-/// An execution that shows a finding, and that has repeated.
+/// An execution that shows a finding, and that has been reproduced.
 #[derive(Clone, Debug)]
 pub struct Proof {
-    /// How it shows the finding.
+    /// The way in which the execution shows the finding.
     pub evidence: Evidence,
-    /// Its plan.
+    /// The plan that produces the execution.
     pub plan: Plan,
-    /// The execution.
+    /// The result and the records of the execution.
     pub run: Run,
     hash: u64,
-    /// Its repetition had another schedule, because of another process.
+    /// Whether the repetition had a different schedule, because of another process.
     pub varies: bool,
-    /// The number of the meeting, if the evidence is `created`.
+    /// The number of the race's occurrence at which both threads were paused at the accesses, if the evidence is `created`.
     pub meeting: Option<u32>,
-    /// The execution in which that meeting has the other order.
+    /// The execution in which the two accesses of the race's occurrence `meeting` have the opposite order.
     pub other: Option<Run>,
-    /// Its trace, if it is minimised.
+    /// The trace of the execution, if it has been minimised.
     pub story: Option<Story>,
-    /// The use of a lock that has removed its race in further runs.
+    /// The change of locking that has removed the proven race in further runs.
     pub lock_remedy: Option<LockRemedy>,
 }
 
 impl Proof {
-    /// The hash of its schedule.
+    /// The hash of the proven execution's schedule.
     pub fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// Replaces the execution by a simpler one that shows the same finding, and that has repeated too.
+    /// Replaces the execution by a simpler one that shows the same finding, and that has been reproduced too.
     pub fn replace_run(&mut self, simpler: Proof) {
         (self.plan, self.run, self.hash, self.story) = (simpler.plan, simpler.run, simpler.hash, simpler.story);
         if simpler.meeting.is_some() {
@@ -53,9 +53,9 @@ impl Proof {
 pub struct LockRemedy {
     /// The thread whose access has to change.
     pub thread: ThreadId,
-    /// The lock.
+    /// The lock that has to protect the access.
     pub lock: Held,
-    /// The unlock that has to come after the access. None if the thread has to take the lock.
+    /// The stack of the unlock that has to move after the access. `None` if the thread has to take the lock instead.
     pub unlock: Option<Stack>,
     /// Where the other thread took the lock that it holds at its access, if the trace shows that.
     pub taken: Option<Stack>,
@@ -67,17 +67,17 @@ pub struct Repeated<'a> {
     plan: &'a Plan,
     run: &'a Run,
     hash: u64,
-    /// The repetition.
+    /// The second run of the same plan.
     pub again: Run,
     has_other_processes: bool,
 }
 
-/// Repeats a run in a fresh process with kernel threads. None if the run has no end that could be compared.
+/// Repeats a run in a fresh process with kernel threads. Returns `None` if the run has no conclusive outcome that could be compared.
 pub fn repeat<'a>(executor: Executor<'_>, plan: &'a Plan, run: &'a Run) -> Result<Option<Repeated<'a>>, RunError> {
     compare(executor, plan, run, || executor.repeat(plan))
 }
 
-/// Repeats a minimised run with a trace. The finding has had its repetition in a fresh process already.
+/// Repeats a minimised run and records a trace. No fresh process is needed, because the finding has already been reproduced in one.
 pub(crate) fn repeat_traced<'a>(
     executor: Executor<'_>,
     plan: &'a Plan,
@@ -109,7 +109,8 @@ fn compare<'a>(
 }
 
 impl Repeated<'_> {
-    /// The proof of something that the first run shows. `shows` is asked about a repetition that another process has changed.
+    /// The proof of a finding that the first run shows, if the repetition agrees. If another process has changed the repetition, `shows`
+    /// decides whether it still shows the finding.
     pub fn proof(&self, evidence: Evidence, shows: impl FnOnce(&Run) -> bool) -> Option<Proof> {
         let has_same_schedule = self.again.records.schedule_hash() == Some(self.hash);
         let is_same = has_same_schedule && Outcome::of(&self.again).alike(&Outcome::of(self.run));

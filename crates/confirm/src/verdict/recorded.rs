@@ -1,9 +1,9 @@
 //! Proof of many races at once, in the schedule in which detection saw them.
 //!
-//! Detection says that happens-before leaves two accesses unordered, but its checks are merged and hoisted, so that is
-//! no proof. One run of the same schedule that watches the exact accesses of all these pairs is, once it is repeated.
+//! Detection says that happens-before leaves two accesses unordered, but its checks are merged and hoisted, so that is no proof. The proof
+//! is one run of the same schedule that monitors the exact accesses of all these pairs, once it has been reproduced.
 //!
-//! A run that was stopped has no schedule hash to repeat. It is made again with its last observation as its end.
+//! A run that was stopped has no schedule hash to compare. It is made again, and told to end at its last observation.
 
 mod freed_accesses;
 
@@ -22,7 +22,7 @@ impl Judge<'_> {
         self.rules.plan.scheduled(Mode::Confirm(targets), schedule.clone())
     }
 
-    /// The run itself if it ended or observed nothing, else its repetition up to the last observation.
+    /// Returns the run itself if it ended or observed nothing. Otherwise makes it again, so that it ends at its last observation.
     pub(super) fn with_end(&self, mut plan: Plan, run: Run) -> Result<(Plan, Run), RunError> {
         let has_ended = run.records.ended.is_some() && !Outcome::of(&run).inconclusive();
         if has_ended || run.records.observations == 0 {
@@ -33,8 +33,8 @@ impl Judge<'_> {
         Ok((plan, run))
     }
 
-    /// Finds out whether one access of a proven pair waits for the other. A directed run with the rest of this plan ends as
-    /// soon as it shows the pair.
+    /// Finds out whether one access of a proven pair waits for the other. It makes a run directed at the pair, with the other settings of
+    /// the plan `rest`, which ends as soon as it shows the pair.
     pub fn test_sequence(&self, case: &mut Case, rest: &Plan) -> Result<(), RunError> {
         let directed = self.rules.directed(&case.targets, 0);
         let mut plan = Plan {
@@ -51,10 +51,11 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Proves those of the cases that a run with this schedule leaves unordered. The others get no try.
+    /// Proves those candidate races whose accesses a run with this schedule leaves unordered. For the others, this does not count as an
+    /// attempt.
     ///
-    /// A run that ends early may leave some for a later call. If it has made two thirds of the steps of a `whole` run, one more run
-    /// that shows all costs less than a repetition of each.
+    /// A run that ends early may leave some candidates for a later call. If it has made two thirds of the `whole` steps of a complete run,
+    /// one more run that shows them all costs less than a repetition for each.
     pub fn prove_recorded(
         &self,
         cases: &mut [&mut Case],

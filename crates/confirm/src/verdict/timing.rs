@@ -1,4 +1,4 @@
-//! Plans whose stalls are limited. Whatever their runs show needs no long stall.
+//! Builds plans that limit how long threads stall, so that a failure in their runs cannot depend on a long stall.
 
 use crate::outcome::stall::{TOLERATED_NS, has_long_stall};
 use crate::run::{Run, plans};
@@ -10,7 +10,7 @@ use deadheat_wire::plan::Plan;
 const MAX_SLOWDOWN: u64 = 4;
 
 impl Judge<'_> {
-    /// The plan with this limit.
+    /// A copy of a plan with this limit on how long threads stall.
     pub fn limited(&self, plan: &Plan, limit: StallLimit) -> Plan {
         let (mut plan, records) = (plan.clone().with_stall_limit(limit), &self.baseline.run.records);
         let usual = records
@@ -25,7 +25,7 @@ impl Judge<'_> {
         plan
     }
 
-    /// The limit under which a run of about this length has no long stall.
+    /// The stall limit under which a run of about the same length as `run` has no long stall.
     pub fn stall_limit(&self, run: &Run) -> StallLimit {
         // A program that passes although time goes by beside its runnable threads works until a deadline. That is no stall, and
         // with faster operations it would only do more of them.

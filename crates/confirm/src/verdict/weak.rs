@@ -1,4 +1,4 @@
-//! Runs with stale reads: the fewest that a finding needs.
+//! Reduces the stale reads of a run to the fewest that a finding needs.
 
 use crate::run::{Run, RunError};
 use crate::verdict::judge::Judge;
@@ -7,7 +7,7 @@ use deadheat_model::weak::Choice;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::weak::Choices;
 
-/// The plan with exactly these stale reads.
+/// A copy of a plan that makes exactly these stale reads.
 pub fn listed(plan: &Plan, choices: &[Choice]) -> Plan {
     let mut plan = plan.clone();
     if let Some(weak) = &mut plan.extension.weak {
@@ -22,8 +22,8 @@ pub fn choices(run: &Run) -> &[Choice] {
 }
 
 impl Judge<'_> {
-    /// A run of `plan` that `shows` something, with as few of these stale reads as are found to be enough. `None` if it does
-    /// not show that with all of them.
+    /// Finds a run of `plan` for which `shows` holds, with as few of the stale reads in `all` as the search can reach. Returns `None` if
+    /// `shows` does not hold even with all of them.
     pub fn with_fewest(
         &self,
         plan: &Plan,

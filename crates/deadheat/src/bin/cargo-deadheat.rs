@@ -1,4 +1,4 @@
-//! `cargo deadheat` for `cargo install`, which cannot install the link that other installations have.
+//! Provides `cargo deadheat` by executing `deadheat`. Other installations use a link for this, which `cargo install` cannot create.
 
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};

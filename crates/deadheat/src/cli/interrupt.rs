@@ -1,4 +1,4 @@
-//! Ctrl-C and SIGTERM.
+//! Handles Ctrl-C and SIGTERM.
 
 use super::refusal::Refusal;
 use deadheat_campaign::HuntError;
@@ -7,7 +7,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-/// Does preparation whose time comes before the budget. The first interrupt ends the wait for it.
+/// Does preparatory work whose time does not count against the budget. The first interrupt ends the wait for that work.
 pub fn before_budget<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, Refusal> {
@@ -18,7 +18,7 @@ pub fn before_budget<T: Send + 'static>(
     }
 }
 
-/// Set by the first interrupt; a second one ends deadheat at once. All sessions of a process share it.
+/// The flag that the first Ctrl-C or SIGTERM sets; a second one ends deadheat at once. All sessions of a process share the flag.
 pub fn interrupts() -> Arc<AtomicBool> {
     static FLAG: OnceLock<Arc<AtomicBool>> = OnceLock::new();
     FLAG.get_or_init(catch_interrupts).clone()

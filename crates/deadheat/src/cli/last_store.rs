@@ -8,14 +8,14 @@ use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-/// The file in the user's cache that has the store's path. The source tree gets no file.
+/// The file in the user's cache that holds the path of the current directory's last store. No file is written to the source tree.
 fn record() -> io::Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
     std::env::current_dir()?.hash(&mut hasher);
     Ok(user_cache::directory()?.join(format!("stores/{:016x}", hasher.finish())))
 }
 
-/// A suite has used this store. Without a cache, later commands need the `--store` that the report prints.
+/// Records that a suite has used this store. If there is no cache, later commands need the `--store` option that the report prints.
 pub fn remember(store: &Path) {
     let write = |file: PathBuf| {
         std::fs::create_dir_all(file.parent().unwrap_or(&file))?;
@@ -24,7 +24,7 @@ pub fn remember(store: &Path) {
     let _ = record().and_then(write);
 }
 
-/// The store in the current directory, else that of the last suite.
+/// The default store: the one in the current directory if it exists, or else that of the last suite tested from here.
 pub fn default() -> PathBuf {
     let here = PathBuf::from(DIRECTORY);
     let last = record()

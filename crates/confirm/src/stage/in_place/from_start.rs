@@ -1,4 +1,5 @@
-//! Runs by the worker of a server. It begins at the start of the program, and keeps snapshots of start-ups itself.
+//! Runs that the reused worker process of a fork server makes. The worker begins at the start of the program, and keeps its own snapshots
+//! of start-ups.
 
 use crate::run::pool::Kind;
 use crate::run::prepared::Prepared;
@@ -50,7 +51,7 @@ impl Stage {
         Ok(attempt.run)
     }
 
-    /// Keeps a server and its worker for further runs, unless this run has changed what they would see.
+    /// Returns a fork server and its worker to the pool for further runs, unless this run has changed what those runs would see.
     fn put_back(&self, kind: Kind, mut server: Server, is_outside: bool, run: Option<&Run>) {
         if !is_outside && self.options.oracle.check.is_none() {
             return self.host.servers.put(kind, server);
@@ -64,7 +65,7 @@ impl Stage {
         self.give_back(kind, server, run.map_or(&Default::default(), |run| &run.records));
     }
 
-    /// Sends the request to the server's worker, or to a new one. Returns that, and its files.
+    /// Sends the request for a run to the fork server's worker, which is started if there is none. Returns the worker and its files.
     fn ask_servers_worker(
         &self,
         server: &mut Server,

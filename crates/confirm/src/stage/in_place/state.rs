@@ -1,4 +1,4 @@
-//! What is known about runs in place: in this process, for a host, and for a stage.
+//! The settings and statistics of runs in place (in a reused worker process): for the whole tool, for a suite, and for one program.
 
 use crate::run::Run;
 use std::collections::BTreeMap;
@@ -9,9 +9,9 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 pub(super) enum Setting {
     Off,
     On,
-    /// Each host prints how its runs were made.
+    /// Worker processes are reused, and each `Host` prints how many of its runs were made in each way.
     Count,
-    /// Every reset is verified, more runs are repeated, and a difference is an error.
+    /// Every reset of a reused worker process is verified, more runs are repeated in a fresh process, and a difference is an error.
     Check,
 }
 
@@ -27,7 +27,7 @@ pub(super) static SETTING: LazyLock<Setting> = LazyLock::new(|| {
 pub(super) static IS_UNSUPPORTED: AtomicBool = AtomicBool::new(false);
 pub(super) static CANNOT_RESTORE: AtomicBool = AtomicBool::new(false);
 
-/// Why runs are not made in place at all, as far as the workers so far have shown.
+/// The reason why no run can be made in a reused worker process, if the settings or the workers so far have shown one.
 pub fn obstacle() -> Option<&'static str> {
     match () {
         () if *SETTING == Setting::Off => Some("DEADHEAT_SWITCHING is set to kernel"),
@@ -37,24 +37,24 @@ pub fn obstacle() -> Option<&'static str> {
     }
 }
 
-/// What has become of a stage's runs in place.
+/// Statistics and learned facts about one program's runs in place, that is, in a reused worker process.
 #[derive(Debug, Default)]
 pub(in crate::stage) struct Experience {
     pub is_off: AtomicBool,
     pub has_failed: AtomicBool,
     pub made: AtomicU64,
     pub abandoned: AtomicU64,
-    /// The runs that have ended a worker which could have made more.
+    /// The number of runs that have ended a worker process which could otherwise have made more runs.
     pub spent: AtomicU64,
-    /// Runs are expected to come to the end of a start-up.
+    /// Whether runs are expected to reach the end of a start-up phase, where a snapshot can be taken.
     pub has_start_up: AtomicBool,
-    /// A worker has executed a start-up and kept no snapshot of it.
+    /// Whether a worker has executed the program's start-up without keeping a snapshot of it.
     pub lacks_snapshot: AtomicBool,
 }
 
-/// What has become of a request for a run.
+/// The result of asking a worker process for a run.
 pub(in crate::stage) struct Attempt {
-    /// It is none if the run must be made in another way.
+    /// The finished run, or `None` if the run must be made in another way.
     pub run: Option<Run>,
     /// The flags of the worker's answer.
     pub flags: u32,
@@ -67,7 +67,7 @@ impl Attempt {
     }
 }
 
-/// How the runs of a host were made, for the setting that prints that.
+/// Counts how many runs were made in each way, and prints the counts when dropped. Only used with `DEADHEAT_IN_PLACE=count`.
 #[derive(Debug, Default)]
 pub(in crate::stage) struct Tally(Mutex<BTreeMap<String, u64>>);
 

@@ -1,4 +1,4 @@
-//! A stage notes the usage of each of its runs.
+//! Collects the functions, files and environment variables that each run of a program has used.
 
 use super::{Usage, hides_something, real_path};
 use crate::run::{End, Run, StopReason};
@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 
 impl Stage {
-    /// What the runs have used; none if there was no run, or if something outside deadheat's control took part.
+    /// The functions, files and variables that the runs have used. `None` if there was no run, or if something outside deadheat's control
+    /// took part.
     pub fn usage(&self) -> Option<Usage> {
         let options = &self.options;
         let has_commands = options.client.is_some() || options.setup.is_some() || options.oracle.check.is_some();
@@ -29,7 +30,7 @@ impl Stage {
         files.collect()
     }
 
-    /// Adds what a controlled run used. A run that the end of the search cut short counts for nothing.
+    /// Adds the functions, files and variables that a controlled run used. A run that the end of the search cut short is ignored.
     pub(in crate::stage) fn note_usage(&self, run: &Run) {
         if matches!(run.end, End::Stopped(StopReason::TimeLimit | StopReason::Interrupted)) && self.stopped() {
             return;

@@ -1,7 +1,7 @@
-//! Uses of freed blocks that are no race, so that no candidate points at them.
+//! Proves uses of freed blocks that are not data races, so that no candidate race points at them.
 //!
-//! One run in the detecting bodies lists the statements that access a freed block under a schedule. Its checks are merged
-//! and hoisted, so the proof is a second run of that schedule, directed at those statements.
+//! One run with detection lists the statements that access a freed block under a schedule. Its checks are merged and hoisted, so the proof
+//! is a second run of that schedule, directed at those statements.
 
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
@@ -16,7 +16,7 @@ impl Executor<'_> {
         self.run(&Executor::freed_access_plan(plan))
     }
 
-    /// The plan of such a run.
+    /// The plan for a run with the same schedule that checks every access against the freed blocks.
     pub fn freed_access_plan(plan: &Plan) -> Plan {
         let mut plan = plan.clone();
         plan.mode = Mode::Statements {
@@ -29,13 +29,14 @@ impl Executor<'_> {
 }
 
 impl Judge<'_> {
-    /// [`Executor::list_freed_accesses`] under a schedule of the hunt.
+    /// Lists the accesses to freed blocks under a schedule of the hunt, with [`Executor::list_freed_accesses`].
     pub fn list_freed_accesses(&self, schedule: &Scheduling) -> Result<Run, RunError> {
         self.executor
             .list_freed_accesses(&self.scheduled(schedule, Targets::default()))
     }
 
-    /// Proves the first of the listed uses that depends on the schedule. Those that the default schedule shows too go to the log.
+    /// Proves the first use of a freed block in `listing` that depends on the schedule. Uses that the default schedule shows too go to the
+    /// log.
     pub fn prove_freed_accesses(
         &self,
         schedule: &Scheduling,

@@ -15,7 +15,7 @@ Hunt in one program:
 Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 deadheat
 could not finish (the findings so far are still reported).";
 
-/// The last lines of both forms of the overview.
+/// The last lines of deadheat's top-level help, in both its short and its long form.
 pub const NEXT: &str = "\
 `deadheat COMMAND -h` lists the common options, and `--help` all of them.
 `deadheat --version` prints the version.";

@@ -1,4 +1,4 @@
-//! From the text of `deadheat.toml` to a [`Config`]. Every error has a line, and an unknown key gets a suggestion.
+//! Parses the text of `deadheat.toml` into a [`Config`]. Every error has a line number, and an unknown key gets a suggestion.
 
 use super::{Config, Override, Scope};
 use crate::cli::arguments::groups::EFFORTS;
@@ -27,10 +27,10 @@ const TOP_KEYS: [&str; 6] = [
     "override",
 ];
 const OVERRIDE_KEYS: [&str; 3] = ["filter", "label", "skip"];
-/// A known key is suggested from this Jaro similarity on, as in clap.
+/// A known key is suggested for an unknown one if their Jaro similarity exceeds this, as in clap.
 const SIMILAR: f64 = 0.7;
 
-/// What is wrong, and where.
+/// An error in `deadheat.toml`, with its line number.
 #[derive(Debug)]
 pub struct Error {
     pub line: usize,
@@ -41,7 +41,7 @@ type Value<'a> = Spanned<DeValue<'a>>;
 
 struct Parser<'a> {
     text: &'a str,
-    /// File names are relative to it.
+    /// The directory that file names in the configuration are relative to.
     directory: &'a Path,
 }
 
@@ -108,7 +108,7 @@ impl Parser<'_> {
         Ok(own)
     }
 
-    /// Sets a key of a scope. `others` are the further keys that its table may have.
+    /// Sets one of the keys that both the top level and an override may have. `others` are the table's further valid keys, for suggestions.
     fn scope(
         &self,
         scope: &mut Scope,

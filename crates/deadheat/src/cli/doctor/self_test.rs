@@ -18,7 +18,7 @@ int main(void) {
 }
 ";
 
-/// Says what worked in this empty directory, or which step did not.
+/// Builds a racy program in this empty directory, proves its race and replays it. Returns what worked, or which step failed.
 pub(super) fn run(directory: &Path) -> Result<String, String> {
     std::fs::write(directory.join("race.c"), RACY_PROGRAM).map_err(|error| error.to_string())?;
     step(directory, &["cc", "-g", "-O1", "-pthread", "race.c", "-o", "race"], 0)?;
@@ -27,7 +27,7 @@ pub(super) fn run(directory: &Path) -> Result<String, String> {
     Ok("built, proven and replayed".into())
 }
 
-/// Says whether the program that [`run`] has built is run in place.
+/// Checks whether one process can make many runs of the program that [`run`] has built. Returns a message for the user either way.
 pub(super) fn in_place(directory: &Path) -> Result<String, String> {
     let mut program =
         Program::find(directory.join("race").as_os_str(), Vec::new()).map_err(|error| error.to_string())?;
