@@ -13,24 +13,24 @@ use serde::{Deserialize, Serialize};
 /// How much of a program a run executes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum Scope {
-    /// All of it.
+    /// The run executes the whole program.
     #[default]
     Whole,
-    /// All of it, unless it is very long.
+    /// The run executes the whole program, but stops at a high step limit if the program runs very long.
     Probe,
     /// The first rounds of a long run, with time slices short enough for all threads to take part.
     Beginning,
 }
 
 impl Scope {
-    /// The scheduling points of a beginning.
+    /// The number of scheduling points that a run limited to the program's beginning executes.
     pub const BEGINNING_STEPS: u64 = 1 << 12;
-    /// Those from which a run is long.
+    /// The number of scheduling points from which a run counts as long.
     pub const LONG_STEPS: u64 = 1 << 15;
-    /// The longest time slice of a beginning.
+    /// The longest time slice in a run that is limited to the program's beginning.
     pub const BEGINNING_SLICE: u32 = 128;
     const PROBE_STEPS: u64 = 1 << 18;
-    /// Watched accesses are scheduling points too, so a run with some needs a larger bound to get as far.
+    /// Multiplies the step limit of a run with instrumented accesses. They are scheduling points too, so it needs more to get as far.
     const WATCHING_FACTOR: u64 = 4;
 
     /// Restricts a plan to this scope.
@@ -52,10 +52,10 @@ impl Scope {
     }
 }
 
-/// Which passes of detection a schedule gets.
+/// The race detection passes that are run under a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Passes {
-    /// The hybrid pass alone.
+    /// Only the hybrid pass, which combines happens-before and lockset detection.
     Hybrid,
     /// The hybrid pass, and the reads-from pass if there are pairs for it to rank.
     Ranked,
@@ -66,18 +66,18 @@ pub enum Passes {
 /// The schedule of a run without detection.
 #[derive(Clone, Debug, Serialize)]
 pub enum Choice {
-    /// That of the baseline runs.
+    /// The default schedule, which the baseline runs use.
     Baseline,
-    /// A policy.
+    /// The schedule that this scheduling policy chooses.
     Policy(Policy),
-    /// A schedule of the edge search.
+    /// A schedule from the edge search, which tries to reverse conflicting operations of different threads.
     Search(Schedule),
 }
 
 /// The statements that are scheduling points in a random run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Watch {
-    /// Those of the candidates.
+    /// Only the statements of the race candidates are scheduling points.
     Candidates,
     /// All statements of a small program.
     All,
@@ -86,11 +86,11 @@ pub enum Watch {
 /// A run without detection that looks for a failure.
 #[derive(Clone, Debug, Serialize)]
 pub struct RandomRun {
-    /// How much it executes.
+    /// How much of the program the run executes.
     pub scope: Scope,
-    /// Its schedule.
+    /// The schedule of the run.
     pub schedule: Choice,
-    /// Its scheduling points beside synchronisation.
+    /// The statements that are scheduling points in addition to synchronisation operations.
     pub watch: Watch,
     /// The run lists the objects that threads use most often.
     pub lists_busy_objects: bool,
@@ -103,7 +103,7 @@ pub struct RandomRun {
 }
 
 impl RandomRun {
-    /// A run that watches the statements of the candidates, and has nothing else unusual.
+    /// Creates a run in which the race candidates' statements are scheduling points, and all other options are off.
     pub(crate) fn new(scope: Scope, schedule: Choice) -> RandomRun {
         RandomRun {
             scope,
@@ -120,37 +120,37 @@ impl RandomRun {
 /// A piece of work. The items of one batch do not depend on each other.
 #[derive(Clone, Debug, Serialize)]
 pub enum Item {
-    /// Directed runs at one group of candidates.
+    /// Runs whose schedule is directed at one group of race candidates.
     Try {
-        /// Its index in [`View::open`](crate::View::open).
+        /// The index of the candidate group in [`View::open`](crate::View::open).
         group: usize,
-        /// The tries that it has afterwards.
+        /// The total number of tries (directed runs) that the group has had when this item is done.
         until: u32,
-        /// When it is resolved.
+        /// The limits on directed runs, which decide when the group is resolved.
         tries: Tries,
     },
-    /// Detection under one schedule.
+    /// A race detection run under one schedule.
     Detect {
-        /// How much it executes.
+        /// How much of the program the run executes.
         scope: Scope,
-        /// The schedule.
+        /// The schedule of the detection run.
         schedule: Schedule,
-        /// The passes.
+        /// The detection passes to run.
         passes: Passes,
         /// Conflicts that every schedule flags are examined only now and then.
         samples: bool,
     },
     /// A run that lists the accesses to freed blocks.
     FreedUses(Scope, Choice),
-    /// A run without detection.
+    /// A run that looks for a failure, without race detection.
     Random(RandomRun),
-    /// Detection with stale reads.
+    /// A race detection run in which atomic loads may return stale values.
     StaleReads {
-        /// How much it executes.
+        /// How much of the program the run executes.
         scope: Scope,
-        /// The schedule.
+        /// The schedule of the run with stale reads.
         schedule: Schedule,
-        /// The loads that are stale.
+        /// The memory model, and the choice of the loads that return stale values.
         weak: Weak,
         /// Waits may return spuriously, and a signal may wake any waiter.
         varies_wake_ups: bool,
@@ -162,55 +162,55 @@ pub enum Item {
 /// How a run ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunEnd {
-    /// As the baseline runs do.
+    /// The run ended in the same way as the runs under the default schedule.
     #[default]
     Passed,
-    /// At the bound of its scope.
+    /// The run was ended at the step limit of its scope.
     Bounded,
-    /// With a failure.
+    /// The run ended with a failure.
     Failed,
-    /// A time limit stopped it.
+    /// A time limit stopped the run.
     Stopped,
-    /// It reached the limit of its cost, and has no result.
+    /// The run reached its cost limit, and has no result.
     Cut,
 }
 
 /// What the planner learns from one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunSummary {
-    /// How it ended.
+    /// How the run ended.
     pub end: RunEnd,
-    /// What it did.
+    /// The run's event counters, from which its cost is computed.
     pub counts: Counts,
     /// The scheduling points of each thread of the first process.
     pub thread_steps: Vec<u64>,
-    /// Whether it signalled a condition variable.
+    /// Whether the run signalled a condition variable.
     pub wakes: bool,
-    /// Whether it tried a lock, which can fail where a lock would wait.
+    /// Whether the run made a try-lock call, which can fail where a lock call would wait.
     pub tries_locks: bool,
     /// Whether a signal's handler ran, or a timer could have made one run.
     pub handles_signals: bool,
-    /// A hash of the order of its events.
+    /// A hash of the order of the run's events.
     pub order: u64,
     /// The schedule and the edges of each process.
     pub processes: Vec<(ProcessName, Observed)>,
-    /// The classes of the edges' locations. One that is missing has the default.
+    /// The class of each edge location. A location that is not listed has the default class.
     pub classes: Vec<(u64, EdgeClass)>,
-    /// The objects that its threads used most often.
+    /// The objects that the run's threads used most often.
     pub busy: Vec<Busy>,
-    /// The loads that could have been stale.
+    /// The number of loads that could have returned a stale value.
     pub stale_opportunities: u64,
-    /// Those that were.
+    /// The number of loads that did return a stale value.
     pub stale_reads: u64,
 }
 
 impl RunSummary {
-    /// Whether an optional step can afford only a few runs like this one.
+    /// Whether this run is so expensive that an optional step of the search can afford only a few like it.
     pub fn is_costly(&self) -> bool {
         Allowance::usual(self.counts.detection_cost()).runs() < SAMPLE / 2
     }
 
-    /// Whether it has many times the scheduling points of a beginning.
+    /// Whether the run has many times more scheduling points than a run that is limited to the program's beginning.
     pub fn is_long(&self) -> bool {
         self.counts.threaded_steps() >= Scope::LONG_STEPS
     }
@@ -221,15 +221,15 @@ impl RunSummary {
     }
 }
 
-/// The result of an item.
+/// The result of one work item that a search handed out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// Its first run, if it runs a schedule.
+    /// The summary of the item's first run, if the item runs a schedule.
     pub run: RunSummary,
-    /// The cost of its runs and of their analysis, without proofs.
+    /// The cost of the item's runs and of their analysis, excluding proofs.
     pub cost: Cost,
-    /// The candidates, lock cycles and failures that were new.
+    /// The number of new race candidates, lock cycles and failures that the item found.
     pub news: u32,
-    /// What an [`Item::Execute`] has led to.
+    /// For an [`Item::Execute`], what the exhaustive search learns from that execution.
     pub expansion: Option<deadheat_dpor::Expansion>,
 }

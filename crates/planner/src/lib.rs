@@ -1,8 +1,8 @@
 //! Decides which runs a hunt makes, when it is finished, and what a suite may cost.
 //!
-//! Each [`Search`] is a state machine that hands out [`Item`]s and takes their results in the same order. The [`Planner`] gives the searches
-//! turns, as long as its [`Purse`] lasts. The crate does no I/O, starts no thread and reads no clock: the cost of a run is computed from
-//! what the run counted. So its decisions do not depend on the number of workers or on the machine's load, and a hunt that is stopped is a
+//! Each [`Search`] is a state machine that hands out [`Item`]s and takes their results in the same order. The [`Planner`] gives the
+//! searches turns while its budget ([`Purse`]) lasts. The crate does no I/O, starts no thread and reads no clock: a run's cost is computed
+//! from its event counts. So decisions do not depend on the number of workers or on the machine's load, and a hunt that is stopped is a
 //! prefix of the whole hunt.
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! Gives the searches of one scope their turns.
+//! Decides which search runs next, for one scope (a whole program or only its beginning).
 //!
 //! The fixed schedules come first, since they find most candidates, and then the directed runs that belong to proofs. After that, the search
 //! that has cost least for its weight has the next turn. So a hunt that ends at any point has had a balanced search. Random schedules wait
@@ -39,36 +39,36 @@ fn searches(edges: Option<EdgeSearch>, directed: Directed, reach: Reach) -> Vec<
     lanes.into_iter().flatten().collect()
 }
 
-/// The searches that take part.
+/// Selects the searches that a planner runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Only directed runs.
+    /// Only runs that are directed at race candidates.
     Candidates,
-    /// Also tests of the edges that the beginning of a long run lacks.
+    /// Directed runs, and tests of the edges that do not occur in the beginning of a long run.
     LateEdges,
-    /// All.
+    /// All searches take part.
     All,
 }
 
-/// Items that do not depend on each other.
+/// Work items that do not depend on each other, and so can run in parallel.
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// They are all of one variant.
+    /// The work items, which are all of the same `Item` variant.
     pub items: Vec<Item>,
-    /// The cost at which the run of each is cut.
+    /// The cost at which each item's run is aborted, if there is a limit.
     pub limit: Option<Cost>,
-    /// They belong to proofs, so the purse does not pay for them.
+    /// The items are part of proofs, so they are not charged to the search budget.
     pub is_proof: bool,
-    /// They cannot change the test's status, so the purse does pay for those that prove nothing.
+    /// The items are proofs that cannot change the test's status, so those that prove nothing are charged to the search budget.
     pub is_optional: bool,
 }
 
-/// One search and its turns.
+/// One search, with its queued items and the cost and number of the items that it has run.
 #[derive(Debug)]
 struct Lane {
     search: Box<dyn Search>,
     rule: Option<Rule>,
-    /// The rest of its last batch.
+    /// The items that the search has produced and the planner has not handed out yet.
     queue: VecDeque<Item>,
     spent: Cost,
     items: u32,
@@ -94,10 +94,10 @@ impl Lane {
     }
 }
 
-/// What the planner gives every search.
+/// The state that the planner shares with every search.
 #[derive(Debug)]
 struct Common {
-    /// The hunt's settings, with the effort that it has reached.
+    /// The hunt's settings, with the effort level that the planner has reached so far.
     settings: Settings,
     traits: Traits,
     scope: Scope,
@@ -128,22 +128,22 @@ impl Common {
     }
 }
 
-/// See the module.
+/// Chooses the runs of a hunt by giving turns to several searches, so that their costs stay in proportion to their weights.
 #[derive(Debug)]
 pub struct Planner {
     common: Common,
     reach: Reach,
     lanes: Vec<Lane>,
-    /// The lane that has the turn.
+    /// The index in `lanes` of the search whose turn it is.
     turn: usize,
-    /// That of the beginning.
+    /// The progress of the earlier search that covered only the beginning of a long run.
     earlier: Progress,
     has_searched_edges: bool,
     is_finished: bool,
 }
 
 impl Planner {
-    /// The planner that follows this first run of a scope. The whole of a long run follows its `beginning`.
+    /// Creates a planner from a scope's first run. For the whole of a long run, `beginning` is the planner that searched its start.
     pub fn new(
         settings: &Settings,
         reach: Reach,
@@ -192,7 +192,7 @@ impl Planner {
         (self.lanes.iter_mut().find_map(Lane::get_mut)).expect("every planner directs runs")
     }
 
-    /// Continues the exhaustive search of an earlier hunt, which has had this cost.
+    /// Continues the exhaustive search of an earlier hunt. `spent` is what that search has cost so far.
     pub fn resume(&mut self, explorer: Explorer, spent: Cost) {
         if let Some(lane) = self
             .lanes
@@ -203,7 +203,7 @@ impl Planner {
         }
     }
 
-    /// The exhaustive search and its cost, for a later hunt.
+    /// Takes out the state of the exhaustive search and its cost so far, so that a later hunt can resume it.
     pub fn take_explorer(&mut self) -> Option<(Explorer, Cost)> {
         let take = |lane: &mut Lane| Some((lane.get_mut::<ExhaustiveSearch>()?.explorer.take()?, lane.spent));
         self.lanes.iter_mut().find_map(take)
@@ -214,7 +214,7 @@ impl Planner {
         self.lanes.iter().find_map(Lane::get::<ExhaustiveSearch>)?.progress()
     }
 
-    /// Its scope, and the first run of that.
+    /// The planner's scope, and the first run made in that scope.
     pub fn first(&self) -> (Scope, &RunSummary) {
         (self.common.scope, &self.common.first)
     }
@@ -224,12 +224,12 @@ impl Planner {
         self.is_finished && self.common.scope == Scope::Whole
     }
 
-    /// Whether the fixed schedules have run.
+    /// Whether the fixed schedules, with which every edge search starts, have run. True if there is no edge search.
     pub fn has_begun(&self) -> bool {
         self.edges().is_none_or(EdgeSearch::has_begun)
     }
 
-    /// Whether the fixed schedules and the tests of edges take part.
+    /// Whether this planner has an edge search, which runs the fixed schedules and the tests of edges.
     pub fn has_edge_search(&self) -> bool {
         self.edges().is_some()
     }
@@ -239,17 +239,17 @@ impl Planner {
         self.edges().is_some_and(EdgeSearch::has_open_edges)
     }
 
-    /// What its searches have cost.
+    /// The total cost of this planner's searches.
     pub fn spent(&self) -> Cost {
         self.lanes.iter().map(|lane| lane.spent).sum()
     }
 
-    /// Takes over what the search of the beginning has done since this planner was made.
+    /// Updates this planner's copy of the progress of `beginning`, the planner that searches the start of the long run.
     pub fn follow(&mut self, beginning: &Planner) {
         self.earlier = beginning.progress(&View::default());
     }
 
-    /// The allowance of the runs that prove and explain findings.
+    /// The limit on the number of runs that prove and explain findings.
     pub fn proof_allowance(&self, view: &View) -> Allowance {
         match self.common.scope {
             Scope::Whole => self.directed().proof_allowance(view),
@@ -262,7 +262,7 @@ impl Planner {
         self.directed().tries(view)
     }
 
-    /// The allowance of the directed runs at hand-offs. None until the edge search is finished, which resolves most of them.
+    /// The limit on directed runs at candidates that a hand-off may order. None until the edge search, which resolves most, is done.
     pub fn hand_off_allowance(&mut self) -> Option<Allowance> {
         self.has_searched_edges |= self
             .edges()
@@ -311,7 +311,7 @@ impl Planner {
         }
     }
 
-    /// The lane that has the next turn, with items in its queue.
+    /// Chooses the search that runs next and fills its queue. Returns its index in `lanes`, or `None` if no search has work.
     fn choose(&mut self, view: &View) -> Option<usize> {
         let (allowances, has_begun, common) = (self.allowances(view), self.has_begun(), &self.common);
         let mut order = Vec::from_iter(self.lanes.iter_mut().enumerate());
@@ -332,7 +332,7 @@ impl Planner {
         })
     }
 
-    /// Goes on from the normal effort to a higher one, or from that to the runs which it adds while they show something new.
+    /// Raises the effort to the requested level, or else marks it as done, which allows extra runs. False if both have happened.
     fn raise(&mut self) -> bool {
         let wanted = self.directed().settings.effort;
         if self.common.scope != Scope::Whole || self.common.settings.effort == wanted {
@@ -342,7 +342,7 @@ impl Planner {
         true
     }
 
-    /// The next batch; none when nothing is left or the purse is closed. The results of the last one must have been applied.
+    /// The next batch; `None` when no work or no budget is left. The results of the last batch must have been applied.
     pub fn next(&mut self, view: &View, purse: &mut Purse) -> Option<Batch> {
         if let Some(proofs) = self.proofs(view, purse).filter(|_| self.has_begun()) {
             return Some(proofs);
@@ -396,7 +396,7 @@ impl Planner {
         })
     }
 
-    /// Takes in the results of the first items of a batch, and pays for them.
+    /// Records the results of the first items of a batch, and charges their cost to the budget.
     pub fn apply(&mut self, batch: &Batch, results: &[Observation], purse: &mut Purse) {
         if batch.is_optional {
             purse.pay(results.iter().map(|result| result.cost).sum());
@@ -417,7 +417,7 @@ impl Planner {
         }
     }
 
-    /// How far the hunt has come, with its beginning.
+    /// The progress of the hunt, including that of the earlier search of a long run's beginning.
     pub fn progress(&self, view: &View) -> Progress {
         let (allowances, mut progress) = (self.allowances(view), self.earlier.clone());
         (progress.is_finished, progress.executions) = (self.is_finished(), None);

@@ -1,4 +1,4 @@
-//! The price of a suite, and its division among the tests.
+//! The default budget (price) of a test suite, and its division among the tests.
 //!
 //! Beside its detection pass, a suite may cost as much again, [`PER_TEST`] for each threaded test, and a fixed amount. The first two parts
 //! are each test's own. The third is a common pool, to which tests also return what they do not spend.
@@ -9,19 +9,19 @@
 use crate::item::{Observation, RunEnd, Scope};
 use deadheat_model::cost::{Cost, Counts};
 
-/// The cost that counts as one second of a price. A fast machine does about twice as much in a second. A slow one may need
-/// several seconds for it, above all in unoptimised code, most of whose instructions are not counted.
+/// The cost units that count as one second of budget. A fast machine does about twice as much in a second. A slow one may need several
+/// seconds, above all in unoptimised code, most of whose instructions are not counted.
 pub const SECOND: Cost = 500_000;
-/// What each threaded test adds to the price.
+/// The amount that each multi-threaded test adds to the suite's default budget.
 pub const PER_TEST: Cost = SECOND * 3 / 20;
-/// The pool of a suite, and that of a single test which a harness has launched.
+/// The part of a suite's default budget that all its tests share.
 pub const SUITE_POOL: Cost = 5 * SECOND;
-/// See [`SUITE_POOL`].
+/// The counterpart of [`SUITE_POOL`] for a single test that a test harness has launched.
 pub const LAUNCH_POOL: Cost = SECOND;
-/// The fewest tests of a wave, unless they are suspicious.
+/// The minimum size of a wave (tests whose budgets are granted together). Waves of suspicious tests may be smaller.
 const MIN_WAVE: usize = 4;
 
-/// What one hunt may still spend on its search.
+/// The search budget of one hunt: its limit, and the cost spent so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Purse {
     share: Option<Cost>,
@@ -30,7 +30,7 @@ pub struct Purse {
 }
 
 impl Purse {
-    /// A purse with this share, or one without a limit.
+    /// Creates a budget of `share` cost units, or an unlimited one for `None`.
     pub fn new(share: Option<Cost>) -> Purse {
         Purse {
             share,
@@ -38,39 +38,39 @@ impl Purse {
         }
     }
 
-    /// The cost at which the next run must be cut, if there is a limit.
+    /// The remaining budget, at which the next run must be aborted. `None` if there is no limit.
     pub fn left(&self) -> Option<Cost> {
         self.share.map(|share| share - self.spent)
     }
 
-    /// Whether work of about this cost may begin. After one refusal nothing may, so that a search with a share is a prefix of one without.
+    /// Whether work of about this cost may begin. A refusal is final, so that a search with a budget is a prefix of one without.
     pub fn affords(&mut self, expected: Cost) -> bool {
         self.is_closed |= self.left().is_some_and(|left| left < expected.max(1));
         !self.is_closed
     }
 
-    /// Pays for work. A run is cut when the share is spent, so what exceeds that belongs to the proof of what the run has shown.
+    /// Charges a cost, up to the remaining budget. Runs are aborted there, so any excess belongs to the proof of what the run showed.
     pub fn pay(&mut self, cost: Cost) {
         self.spent += cost.min(self.left().unwrap_or(Cost::MAX - self.spent));
     }
 
-    /// Pays for an item. One that was cut has used up the share.
+    /// Charges the cost of an item. If its run was aborted at the cost limit, the budget counts as used up.
     pub fn pay_for(&mut self, result: &Observation) {
         self.pay(result.cost);
         self.is_closed |= result.run.end == RunEnd::Cut;
     }
 
-    /// Ends the search although something is left.
+    /// Ends the search even though some budget is left.
     pub fn close(&mut self) {
         self.is_closed = true;
     }
 
-    /// Whether the search has had its share.
+    /// Whether the budget is used up or was closed, so that no further search work may begin.
     pub fn is_closed(&self) -> bool {
         self.is_closed
     }
 
-    /// What was paid.
+    /// The cost charged so far.
     pub fn spent(&self) -> Cost {
         self.spent
     }
@@ -79,20 +79,20 @@ impl Purse {
 /// What the first run of a test has shown.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FirstRun {
-    /// What it did.
+    /// The run's event counters, from which its cost is computed.
     pub counts: Counts,
-    /// The steps that it passed on a fast path, because they repeat earlier ones.
+    /// The number of steps that the run passed on a fast path, because they repeat earlier ones.
     pub skipped: u64,
-    /// Its edges.
+    /// The number of edges (conflicting operations of different threads) that the run showed.
     pub edges: u32,
-    /// It failed, or flagged a conflict.
+    /// The run failed, or flagged a conflict.
     pub is_suspicious: bool,
-    /// Its code or files have changed since its last search.
+    /// The test's code or files have changed since it was last searched.
     pub has_changed: bool,
 }
 
 impl FirstRun {
-    /// What it has cost.
+    /// The cost of the first run, with its whole start-up and a discount for skipped steps.
     pub fn cost(&self) -> Cost {
         self.counts
             .with_whole_start_up()
@@ -100,7 +100,7 @@ impl FirstRun {
             .detection_cost()
     }
 
-    /// The part of the price that no other test can take.
+    /// The part of the suite's budget that is reserved for this test.
     pub fn own_share(&self) -> Cost {
         self.cost().saturating_add(PER_TEST)
     }
@@ -118,7 +118,7 @@ impl FirstRun {
     }
 }
 
-/// The indices of the tests, in waves. Suspicious tests come first, so that a bug is explained once, and then those that will leave most.
+/// Groups test indices into waves. Suspicious tests are first, so a bug is explained once; then those that will leave most budget.
 pub fn waves(tests: &[FirstRun]) -> Vec<Vec<usize>> {
     let mut order: Vec<usize> = (0..tests.len()).collect();
     let key = |test: &FirstRun| {
@@ -144,11 +144,11 @@ pub fn waves(tests: &[FirstRun]) -> Vec<Vec<usize>> {
     waves
 }
 
-/// The part of the price that belongs to no test.
+/// The part of a suite's budget that is not reserved for any one test.
 #[derive(Clone, Copy, Debug)]
 pub struct Pool {
     left: Cost,
-    /// The needs of the tests that have had no share yet.
+    /// The sum of the estimated search costs of the tests that have not been granted a budget yet.
     needs: u128,
 }
 
@@ -159,7 +159,7 @@ impl Pool {
         Pool { left: size, needs }
     }
 
-    /// The share of the next test: its own, and a part of the pool by its need.
+    /// Grants a test its budget: the part reserved for it, plus a part of the pool in proportion to its estimated search cost.
     pub fn grant(&mut self, test: &FirstRun) -> Cost {
         let need = u128::from(test.need());
         let part = (u128::from(self.left) * need / self.needs.max(need)) as Cost;
@@ -167,7 +167,7 @@ impl Pool {
         test.own_share().saturating_add(part)
     }
 
-    /// Takes what a test has not spent.
+    /// Returns a test's unspent budget to the pool.
     pub fn take_back(&mut self, unspent: Cost) {
         self.left = self.left.saturating_add(unspent);
     }

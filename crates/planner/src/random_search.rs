@@ -16,10 +16,10 @@ use orders::Orders;
 /// One series of random schedules.
 #[derive(Debug)]
 pub struct RandomSearch {
-    /// The runs whose results are known.
+    /// The number of runs whose results have been applied.
     runs: u32,
     settings: Settings,
-    /// A run with the usual values.
+    /// The run from which all others of this search are derived by changing some fields.
     template: RandomRun,
     allowance: Allowance,
     policies: Policies,
@@ -33,13 +33,13 @@ pub struct RandomSearch {
     is_over: bool,
 }
 
-/// The random search of a planner. It begins when it first has a turn, and again if a higher effort allows it more runs.
+/// The random search of a planner. It starts on its first turn, and restarts if a higher effort allows more runs.
 #[derive(Debug, Default)]
 pub(crate) struct RandomSchedules {
-    /// With the allowance that it began with.
+    /// The current search, and the run limit that it started with.
     search: Option<(RandomSearch, Allowance)>,
     effort: Option<Effort>,
-    /// The runs before the effort was raised.
+    /// The number of runs made before the effort was raised.
     earlier_runs: u32,
 }
 
@@ -99,7 +99,7 @@ impl Search for RandomSchedules {
 }
 
 impl RandomSearch {
-    /// The next runs.
+    /// The next batch of runs; empty if the search has none to make.
     pub fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         self.is_over |= self.has_failed && !std::mem::take(&mut self.has_news);
         let runs = match () {
@@ -159,7 +159,7 @@ impl RandomSearch {
         }
     }
 
-    /// A batch beyond the normal effort. The thorough effort makes them while they show new orders.
+    /// A batch beyond the usual run limit. Only the thorough effort makes such batches, while they show new orders of events.
     fn extend(&mut self, context: &Context<'_>) -> Vec<Item> {
         if context.settings.effort != Effort::Thorough || self.is_over {
             return Vec::new();
@@ -175,7 +175,7 @@ impl RandomSearch {
         }
     }
 
-    /// The next batch of random schedules below the number `end`.
+    /// The next batch of random schedules. Schedules are numbered consecutively, and the batch stops before number `end`.
     fn more(&mut self, end: u32, context: &Context<'_>) -> Vec<RandomRun> {
         if self.number > 0 && !self.wakes && !self.orders.are_promising() {
             return Vec::new();

@@ -27,39 +27,39 @@ use deadheat_model::cost::Cost;
 use deepening::Deepening;
 use std::collections::HashSet;
 
-/// The sizes, in steps before the suffix, each with its share of the effort.
+/// The scenario sizes, counted in steps without the final observing calls (the suffix), each with its share of the budget.
 const SIZES: [(usize, u64); 6] = [(2, 10), (3, 45), (4, 30), (5, 7), (6, 5), (8, 3)];
-/// Each size begins later than the one before it, as if it had spent a further 1/N of the effort.
+/// Each scenario size starts later than the one before it, as if it had already spent a further 1/N of the budget.
 const DELAY_DIVISOR: Cost = 200;
-/// The candidates of one probe.
+/// The number of candidate scenarios that are probed (run serially) in one batch.
 const PROBE_BATCH: usize = 64;
-/// The best 1/N of those are searched before the next probe, if they have new pairs.
+/// The best 1/N of a batch of probed scenarios are searched before the next batch, if they run new pairs of calls concurrently.
 const SEARCHED_DIVISOR: usize = 8;
-/// A size rests after this many probes in a row without a new pair.
+/// A scenario size becomes idle after this many probe batches in a row without a new pair of concurrent calls.
 const QUIET_PROBES: u32 = 2;
-/// A candidate counts this many times less if it contains the scenario of a finding, since it would probably fail in the same way.
+/// Divides the score of a candidate that contains the scenario of a finding, since it would probably fail in the same way.
 const FAILING_DIVISOR: u64 = 4;
-/// This many calls of a prefix cost about as much as the rest of a run.
+/// This many calls in a scenario's sequential prefix cost about as much as the rest of a run.
 const PREFIX_CALLS: u64 = 24;
-/// Longer searches get this percentage of the cost of a first search without news, and of one with news.
+/// The percentage of a first search's cost that is granted to longer searches: if it found nothing new, and if it found something.
 const AGAIN_PERCENT: [Cost; 2] = [150, 25];
-/// The scenarios that are searched again together.
+/// The number of scenarios that get a longer search in one batch.
 const AGAIN_BATCH: usize = 4;
-/// If the sizes leave effort, longer searches get at most a further 1/N of the whole.
+/// If all scenario sizes finish with budget left, longer searches get at most a further 1/N of the whole budget.
 const AGAIN_DIVISOR: Cost = 8;
 
-/// A piece of work.
+/// A piece of work that the scenario planner hands out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScenarioItem {
-    /// A few serial runs of each of these.
+    /// Run each of these scenarios serially a few times.
     Probe(Vec<Scenario>),
-    /// A search of each of these.
+    /// Search the schedules of each of these scenarios.
     Search(Vec<Scenario>),
-    /// A search with this many runs of each of these, whose earlier ones were not exhaustive.
+    /// Search each of these scenarios again, with this many runs. Their earlier searches were not exhaustive.
     SearchAgain(Vec<Scenario>, u64),
 }
 
-/// What the scenarios of a test may cost together.
+/// The total budget for the scenarios of one test.
 fn allowance(effort: Effort) -> Cost {
     match effort {
         Effort::Quick => 400_000,
@@ -78,40 +78,40 @@ pub fn has_calls_of(scenario: &Scenario, other: &Scenario) -> bool {
     calls.all(|call| count(scenario, call.operation) >= count(other, call.operation))
 }
 
-/// The search of one size.
+/// The state of the search among the scenarios of one size.
 #[derive(Debug, Default)]
 struct Size {
     spent: Cost,
     quiet_probes: u32,
-    /// It has no new pairs. It gets another turn when all smaller sizes are finished, whose scenarios it grows.
+    /// This size yields no new call pairs. It gets another turn when all smaller sizes, whose scenarios it extends, are finished.
     is_resting: bool,
-    /// The probed candidates that were not searched, with their pairs.
+    /// The probed candidates that have not been searched, each with the pairs of calls that it would run concurrently.
     waiting: Vec<(Scenario, Vec<pairs::Pair>)>,
 }
 
-/// See the module.
+/// Chooses which scenarios of a generated test are probed with serial runs, and which of them get a search of their schedules.
 #[derive(Debug)]
 pub struct ScenarioPlanner<'a> {
     test: &'a Description,
     candidates: Candidates<'a>,
     allowance: Cost,
     spent: Cost,
-    /// One for each of [`SIZES`].
+    /// The search state for each entry of [`SIZES`].
     sizes: [Size; SIZES.len()],
-    /// The index of the size whose turn it is, and the number of those that are finished.
+    /// The index of the scenario size whose turn it is. The next field, `finished`, counts the sizes that are done.
     turn: usize,
     finished: usize,
-    /// The searches that are due before the next probe.
+    /// The number of scenarios to search before the next batch is probed.
     due: usize,
     covered: HashSet<u64>,
     searches: usize,
     probed: usize,
     has_surveyed: bool,
     deepening: Deepening,
-    /// What longer searches may cost so far, and what they have cost.
+    /// The budget granted to longer searches so far. The next field, `spent_again`, is what they have cost.
     granted_again: Cost,
     spent_again: Cost,
-    /// The runs of the last item, if that was a longer search.
+    /// The number of runs for each scenario of the last item, if that item was a longer search.
     runs_again: Option<u64>,
 }
 
@@ -175,7 +175,7 @@ impl<'a> ScenarioPlanner<'a> {
         Some(ScenarioItem::SearchAgain(batch, runs))
     }
 
-    /// Gives the turn to the size that is furthest behind its share. Returns its new candidates.
+    /// Gives the turn to the scenario size that is furthest behind its share of the budget. Returns its new candidate scenarios.
     fn begin_turn(&mut self) -> Vec<Scenario> {
         let delay = self.allowance / DELAY_DIVISOR;
         let progress = |at: &usize| (self.sizes[*at].spent + delay * *at as u64) / SIZES[*at].1;
@@ -205,7 +205,7 @@ impl<'a> ScenarioPlanner<'a> {
         }
     }
 
-    /// The waiting candidates that add most, each with a suffix.
+    /// Takes up to `count` probed candidates that add the most new call pairs, and gives each a suffix that observes the final state.
     fn best(&mut self, count: usize, failing: &[&Scenario]) -> Vec<Scenario> {
         let (mut chosen, waiting) = (Vec::new(), &mut self.sizes[self.turn].waiting);
         while chosen.len() < count {
@@ -249,7 +249,7 @@ impl<'a> ScenarioPlanner<'a> {
         }
     }
 
-    /// Takes in a search, and whether it showed an edge or a result that no earlier one did.
+    /// Records a scenario's search. `has_news` says whether it showed an edge or a result that no earlier search did.
     pub fn searched(&mut self, scenario: &Scenario, searched: &Searched, has_news: bool) {
         self.charge(searched.cost);
         self.deepening.add(scenario, searched, self.runs_again.unwrap_or(0));
@@ -261,7 +261,7 @@ impl<'a> ScenarioPlanner<'a> {
         }
     }
 
-    /// The candidates that were probed and not searched.
+    /// The number of candidate scenarios that were probed but not searched.
     pub fn passed_over(&self) -> usize {
         self.probed - self.searches
     }

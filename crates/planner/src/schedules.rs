@@ -17,18 +17,18 @@ use deadheat_wire::extension::StallLimit;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 use std::collections::BTreeSet;
 
-/// The schedules that every search has.
+/// The number of fixed schedules, which every search runs.
 pub const FIXED: u32 = 4;
-/// The schedules before the first test of an edge. Ranked pauses find more bugs in as many runs, but may never test the last edges.
+/// The number of schedules before the first edge test. Their random pauses find more bugs per run, but may never test some edges.
 pub(crate) const OPENING: u32 = 9;
-/// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
+/// The approximate limit on thread switches in one schedule. Each switch costs a refill of the processor's caches.
 pub(crate) const MAX_SWITCHES: u64 = 4000;
-/// The shortest time slice of the opening's runs. A thread that polls uses up each of its slices.
+/// The shortest time slice in the runs that open a search. A thread that polls uses up each of its slices.
 const MIN_PARALLEL_SLICE: u64 = 256;
-/// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
+/// The numbers of stack frames that identify a location. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// The scheduling points for which the pauses of one schedule may wait, however short the first run was.
+/// The number of scheduling points that a pause may last in the one schedule with long pauses, however short the first run was.
 const LONG_LAG: u64 = 1 << 16;
 /// The shortest wait of [`Schedule::with_long_waits`].
 const LONG_WAIT_NS: u64 = 1_000_000_000;
@@ -45,7 +45,7 @@ pub struct Schedule {
     skips_no_time: bool,
     has_fork_edges: bool,
     has_try_lock_edges: bool,
-    /// Its edges are those between calls of the C library.
+    /// The schedule's edges are those between calls of the C library.
     is_at_calls: bool,
 }
 
@@ -81,7 +81,7 @@ impl Schedule {
         }
     }
 
-    /// The schedules of the quick effort after this first run. New and woken threads go first in both, and the second has ranked pauses.
+    /// The two schedules of the quick effort. New and woken threads go first in both, and the second also has ranked random pauses.
     pub fn in_parallel(settings: &Settings, first: &RunSummary) -> [Schedule; 2] {
         let mut schedules = Schedules::new(settings, first);
         let mut without_pauses = schedules.sliced(Base::Newest, Test::default());
@@ -89,7 +89,7 @@ impl Schedule {
         [without_pauses, schedules.ranked_without_stalls(Base::Newest, first)]
     }
 
-    /// This many further schedules with ranked pauses, which need no results of each other.
+    /// Creates `count` further schedules with ranked random pauses. They do not depend on each other's results.
     pub fn with_ranked_pauses(settings: &Settings, first: &RunSummary, count: u32) -> Vec<Schedule> {
         let mut schedules = Schedules::new(settings, first);
         // The search and the quick effort have had the schedules of the usual seed.
@@ -117,7 +117,7 @@ impl Schedule {
         }
     }
 
-    /// The time slices that a run of this schedule recorded, which runs in other modes can follow.
+    /// A schedule that replays the time slices which `run` recorded, also in other modes. If the record is incomplete, a copy of `self`.
     pub(crate) fn as_recorded(&self, run: &RunSummary) -> Schedule {
         if run.processes.is_empty() || run.processes.iter().any(|(_, observed)| observed.truncated) {
             return self.clone();
@@ -136,14 +136,14 @@ impl Schedule {
         recorded
     }
 
-    /// The same schedule with another random choice of its pauses.
+    /// A copy of this schedule with another seed for the random choice of its pauses.
     pub(crate) fn with_seed(&self, seed: u64) -> Schedule {
         let mut schedule = self.clone();
         schedule.reversals.seed = seed;
         schedule
     }
 
-    /// Whether its locations are made of full stacks.
+    /// Whether this schedule identifies the locations of edges by their full stacks.
     pub(crate) fn has_full_stacks(&self) -> bool {
         self.reversals.frames == FULL_STACK
     }
@@ -153,7 +153,7 @@ impl Schedule {
         self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
     }
 
-    /// `plan` with this schedule.
+    /// Returns a copy of `plan` that runs under this schedule.
     pub fn apply(&self, plan: &Plan) -> Plan {
         let search = Search {
             base: self.base.clone(),
@@ -180,7 +180,7 @@ impl Schedule {
     }
 }
 
-/// See the module.
+/// Generates the schedules of one edge search: the default schedule, then runs with random pauses, then also tests of edges.
 #[derive(Debug)]
 pub struct Schedules {
     /// The edges seen so far.
@@ -189,28 +189,28 @@ pub struct Schedules {
     steps: u64,
     switch: u32,
     rng: Rng,
-    /// Everything of a run's reversals that does not change.
+    /// The settings for reversing edges that all runs of this search share.
     reversals: Reversals,
     /// The number of schedules that were made or left out so far.
     pub made: u32,
-    /// Its runs are very costly and follow the search of their beginning, so they only test edges.
+    /// The runs are very expensive and the program's beginning was already searched, so the schedules only test edges.
     pub only_tests: bool,
-    /// The runs with ranked pauses so far.
+    /// The number of schedules with ranked random pauses so far.
     ranked: u32,
-    /// The pairs that get no run of their own have had their common one.
+    /// The pairs of locations that get no run of their own have been tested together in one run.
     has_packed_pairs: bool,
-    /// The number of edges that were forgotten, until a run has shown them with fewer frames.
+    /// The number of edges that were discarded when the stack depth was reduced. Reset once a run with the new depth is observed.
     pub forgotten: u32,
     /// The program has threads and child processes.
     has_fork_edges: bool,
-    /// One of its runs has tried a lock.
+    /// A run of the program has made a try-lock call.
     has_try_lock_edges: bool,
     /// The rule that an ablation has turned off.
     ablated: Option<Rule>,
 }
 
 impl Schedules {
-    /// For a program with this `first` run.
+    /// Creates the sequence of schedules for a program whose first run was `first`.
     pub fn new(settings: &Settings, first: &RunSummary) -> Schedules {
         let steps = first.steps();
         let yields = first.processes.iter().map(|(_, observed)| observed.yields).sum();
@@ -239,7 +239,7 @@ impl Schedules {
         self.ablated != Some(rule)
     }
 
-    /// The schedules that may test a single edge, of which the effort allows this many.
+    /// The number of schedules that may test a single edge: `allowed`, or 0 if an ablation has turned such tests off.
     fn singles(&self, allowed: u32) -> u32 {
         if self.uses(Rule::SingleEdges) { allowed } else { 0 }
     }
@@ -289,7 +289,7 @@ impl Schedules {
         )
     }
 
-    /// Ranked pauses at the edges of the first run. No timeout expires during a pause, since it takes many runs to examine a timing assumption.
+    /// A schedule with ranked pauses at the first run's edges. No timeout expires in a pause: timing assumptions take many runs to check.
     fn ranked_without_stalls(&mut self, base: Base, first: &RunSummary) -> Schedule {
         let edges = first.processes.iter().flat_map(|(_, observed)| &observed.edges);
         let sources = BTreeSet::from_iter(edges.map(|edge| edge.source.location));
@@ -314,7 +314,7 @@ impl Schedules {
         }
     }
 
-    /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
+    /// A schedule that pauses at all `sources`, which must be sorted. It follows the default schedule if `number` is 0, else a random one.
     pub fn pausing_at(&mut self, sources: Vec<u64>, number: u32) -> Schedule {
         let base = if number == 0 {
             Base::Fifo
@@ -356,7 +356,7 @@ impl Schedules {
         Some(self.schedule(Base::Fifo, test))
     }
 
-    /// The test of one edge or one pair, by turns. When no more of those are allowed, the pairs that are left get one test together.
+    /// Tests one edge or one pair of locations, alternately. When no more such tests are allowed, the remaining pairs share one test.
     fn next_single(&mut self, singles: u32) -> Option<Test> {
         if self.made >= singles {
             let packs = self.has_pairs_to_pack(singles);
@@ -372,7 +372,7 @@ impl Schedules {
             .or_else(|| frontier.test_alone())
     }
 
-    /// A random walk that switches with this probability, or less in a long run.
+    /// A random schedule that switches threads with probability `switch`/1024, or less often in a long run.
     fn walk(&mut self, switch: u32) -> Base {
         let most = (1024 * MAX_SWITCHES / self.steps).clamp(1, 1024) as u32;
         Base::Random {

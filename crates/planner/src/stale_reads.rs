@@ -1,7 +1,7 @@
 //! The runs that look for failures and races that need stale reads or spurious wake-ups.
 //!
-//! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
-//! runs use `tso`, so that a bug which x86-64 can show is found as that.
+//! Each run has race detection and a random schedule or one that tested an edge. Some or all of the loads that may be stale are made so.
+//! The first runs use `tso`, so that a bug which x86-64 can show is reported as such.
 
 use crate::effort::{Allowance, BATCH, SAMPLE, Settings};
 use crate::item::{Item, Observation};
@@ -12,7 +12,7 @@ use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
 use deadheat_wire::weak::{Choices, Weak};
 
-/// The runs that a variation has before the search goes on without it: `tso` before `c11`, and stale reads where no load could have one.
+/// The number of runs after which the search moves on: from `tso` to `c11`, or to its end if no load could have been stale.
 const TRIAL: u32 = SAMPLE / 2;
 /// The probabilities of a stale read, in 1/1024, which alternate. 0 stands for about [`FEW`] stale reads in a run.
 const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
@@ -20,25 +20,25 @@ const FEW: u64 = 8;
 /// Under `c11`, every second run follows a [`Choices::Pattern`]. These are the shapes of common bugs, lowest bit first: a flag is seen
 /// and its data missed; one of a sequence lock's data is seen; everything is missed; the data is missed after two hops.
 const PATTERNS: [u8; 4] = [0b1010_1010, 0b1101_1101, 0b1111_1111, 0b0010_0100];
-/// The probabilities of a switch, in 1/1024.
+/// The probabilities of a thread switch, in 1/1024, which the runs use in turn.
 const SWITCHES: [u32; 3] = [100, 300, 500];
 
-/// See the module.
+/// The search for failures and races that need stale reads or spurious wake-ups.
 #[derive(Debug, Default)]
 pub(crate) struct StaleReads {
-    /// The runs whose results are known.
+    /// The number of runs whose results have been applied.
     runs: u32,
-    /// The stale reads and spurious failures in them.
+    /// The number of stale reads and spurious failures in all runs so far.
     stale_reads: u64,
     /// How many of the first runs use `tso`, once that is decided.
     tso_runs: Option<u32>,
-    /// The runs that had been made when a failure was found that x86-64 cannot show.
+    /// The number of runs that had been made when a failure was found that x86-64 cannot show.
     failed_at: Option<u32>,
-    /// The most choices that a run had.
+    /// The largest number of loads in one run that could have been stale.
     opportunities: u64,
 }
 
-/// The runs that the search may have by now. They detect, so each costs more than most others.
+/// The number of runs that this search may have made by now. They have race detection, so each costs more than most other runs.
 fn wanted(context: &Context<'_>) -> u32 {
     let runs = context.allowance.runs().min(context.others.runs / 2);
     let settings = context.settings;
@@ -96,7 +96,7 @@ impl Search for StaleReads {
 }
 
 impl StaleReads {
-    /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
+    /// Whether this search has runs left. It has none if the program fails without stale reads, since most of them would fail too.
     fn is_due(&self, context: &Context<'_>) -> bool {
         let Context { traits, view, .. } = context;
         let is_barren = self.opportunities == 0 && self.runs >= TRIAL.max(self.tso_runs.unwrap_or(0) + BATCH);

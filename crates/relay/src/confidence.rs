@@ -4,8 +4,8 @@
 //! none of the known causes of false warnings applies to it. The evidence is a locking rule that most accesses follow
 //! (as in LR-Miner, USENIX Security 2024), or the way in which the threads use the variable.
 //!
-//! The pairs are searched again for each place, so the result does not depend on which comparisons the bounds left out.
-//! Nothing here removes a warning.
+//! The pairs are searched again for each variable or field, so the result does not depend on which comparisons the limits of the main
+//! analysis left out. Nothing here removes a warning.
 
 mod calls;
 mod channels;
@@ -33,7 +33,7 @@ use judge::{Judge, Verdict};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 
-/// The most writes, and the most accesses, of one place that are compared with each other.
+/// The maximum number of writes to one variable or field that are compared with other accesses. `MAX_ACCESSES` limits those.
 const MAX_WRITES: usize = 48;
 const MAX_ACCESSES: usize = 160;
 
@@ -43,7 +43,7 @@ struct Access<'a> {
     group: usize,
     class: &'a ClassKey,
     occurrence: Occurrence,
-    /// The number of its source line.
+    /// The number that identifies the statement's source line.
     line: u32,
 }
 
@@ -57,7 +57,7 @@ impl Access<'_> {
     }
 }
 
-/// Marks the confident warnings and puts them first. Adds a pair for each place whose races are not listed otherwise.
+/// Marks the confident warnings and sorts them first. Adds a warning for each variable or field whose races are not listed otherwise.
 pub(crate) fn assess(
     compared: &Compared<'_>,
     options: &Options,
@@ -139,7 +139,8 @@ pub(crate) fn assess(
     }
 }
 
-/// The class of an access without guards, with the lock that the source takes around it.
+/// For an access with an empty lockset, returns its class with the accessed object's own lock added, if the source takes that lock around
+/// the access.
 fn with_own_lock(judge: &Judge<'_>, access: &Access<'_>) -> Option<ClassKey> {
     let site = access.class.guards.is_empty().then(|| access.site())?;
     Some(ClassKey {
@@ -148,7 +149,7 @@ fn with_own_lock(judge: &Judge<'_>, access: &Access<'_>) -> Option<ClassKey> {
     })
 }
 
-/// The groups of each place that is written, in the order of the places.
+/// The indices of the access groups of each variable or field that is written, sorted by variable or field.
 fn places(compared: &Compared<'_>) -> Vec<(Place, Vec<usize>)> {
     let mut places: FxHashMap<Place, Vec<usize>> = FxHashMap::default();
     for group in 0..compared.groups.groups.len() {
@@ -180,7 +181,7 @@ fn accesses<'a>(compared: &Compared<'a>, groups: &[usize]) -> Vec<Access<'a>> {
     groups.iter().flat_map(of_group).collect()
 }
 
-/// Orders accesses so that each line and thread comes once before any comes again, those with the fewest locks first.
+/// Orders accesses so that each combination of line and thread comes once before any repeats. Accesses with the fewest locks come first.
 fn sample(mut accesses: Vec<Access<'_>>) -> Vec<Access<'_>> {
     accesses.sort_by_key(|access| (access.class.guards.len(), object_of(access.class).is_none()));
     let mut times: FxHashMap<(u32, usize, bool, bool), u32> = FxHashMap::default();
@@ -200,7 +201,7 @@ fn sample(mut accesses: Vec<Access<'_>>) -> Vec<Access<'_>> {
     numbered.into_iter().map(|(_, access)| access).collect()
 }
 
-/// The first `writes` writes, each with the first accesses.
+/// Pairs each of the first `writes` writes with each of the first accesses, whose number is limited in proportion to `writes`.
 fn pairs<'a, 'b>(accesses: &'b [Access<'a>], writes: usize) -> impl Iterator<Item = [Access<'a>; 2]> + 'b {
     let others = &accesses[..accesses.len().min(MAX_ACCESSES * writes / MAX_WRITES)];
     let writes = accesses.iter().filter(|access| access.writes()).take(writes);

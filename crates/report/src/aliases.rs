@@ -5,10 +5,11 @@ use crate::object_name::{Block, Name, Wanted};
 use crate::trace::FieldAt;
 use std::collections::HashMap;
 
-/// JSON's kind for every lock that is built from atomics, which most of Rust's are.
+/// The kind that JSON reports give to every lock that is built from atomics, as most of Rust's locks are.
 const LOCK_WORD: &str = "hand-made lock";
 
-/// The addresses in order of their numbers, each with the best description that came with it, and those that need no number.
+/// Assigns short names to addresses: a field name if one is known, otherwise a number such as `#1`. For each numbered address it keeps the
+/// best description seen.
 #[derive(Default)]
 pub struct Aliases {
     numbered: Vec<(u64, Option<Block>)>,
@@ -21,7 +22,7 @@ pub struct Aliases {
 }
 
 impl Aliases {
-    /// With `verbose`, only fields get a short name.
+    /// Creates an empty table of aliases. With `verbose`, only fields get a short name, and other addresses stay as they are.
     pub fn new(verbose: bool) -> Aliases {
         Aliases {
             keeps_addresses: verbose,
@@ -71,7 +72,7 @@ impl Aliases {
             .for_each(|lock| self.replace_in(&mut lock.kind, &mut lock.name));
     }
 
-    /// Replaces a name, also in a text that may mention it.
+    /// Replaces `name` by its short form, both in place and wherever `text` mentions it.
     fn replace_in(&mut self, text: &mut String, name: &mut Name) {
         let long = name.to_string();
         self.replace(name);

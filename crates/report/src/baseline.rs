@@ -26,10 +26,10 @@ pub struct Baseline {
 /// Why a file cannot be used as a baseline.
 #[derive(Debug, thiserror::Error)]
 pub enum BaselineError {
-    /// It cannot be read.
+    /// The baseline file cannot be read.
     #[error("baseline {0}")]
     Read(#[from] TextFileError),
-    /// It is not a report.
+    /// The baseline file is not a JSON report.
     #[error("baseline {0} is not a report of `--format json`: {1}")]
     Format(PathBuf, serde_json::Error),
 }
@@ -48,7 +48,7 @@ impl Baseline {
         Baseline::parse(&text).map_err(|error| BaselineError::Format(file.into(), error))
     }
 
-    /// Parses the text of such a file.
+    /// Parses the text of a baseline file: one JSON report, or several in a row.
     pub fn parse(text: &str) -> serde_json::Result<Baseline> {
         let mut reports = serde_json::Deserializer::from_slice(text.as_bytes()).into_iter::<Saved>();
         // An empty file is what a failed job leaves behind; parsing it alone gives the error.
@@ -81,7 +81,7 @@ impl Baseline {
         self.entries.push(entry);
     }
 
-    /// The entries that show the same bug as this one.
+    /// The baseline entries that show the same bug as `entry`.
     fn matches<'a>(&'a self, entry: &'a Finding) -> impl Iterator<Item = &'a Finding> {
         let numbers: BTreeSet<usize> = lookup_keys(entry)
             .filter_map(|key| self.index.get(key))
@@ -96,7 +96,8 @@ impl Baseline {
             .chain(assumptions)
     }
 
-    /// The causes in the baseline that accept a group, and the entries of the group that are new all the same.
+    /// Compares a group of findings with the baseline. Returns the baseline's causes that accept the group, and the group's entries that
+    /// still count as new.
     fn judge<'a>(&'a self, group: &Group<'a>) -> (BTreeSet<&'a str>, Vec<&'a Finding>) {
         let verdict = group.main().verdict;
         let is_proven = verdict > Verdict::Suspected;
@@ -203,8 +204,8 @@ fn is_assumption_of(known: &Finding, bug: &Finding) -> bool {
         && (failure(known).is_some_and(|own| failure(bug) == Some(own)) || message.is_some_and(is_printed))
 }
 
-/// Whether a race is on a variable and at a statement that the known entries of its group do not have. Grouping may join a
-/// new bug to a known one in the same function, and must not hide it.
+/// Whether a race involves both a variable and a statement that the baseline's entries for its group do not have. Grouping may join a new
+/// bug to a known one in the same function, and must not hide it.
 fn adds_variable(entry: &Finding, known: &[&Finding]) -> bool {
     let known_sites = || {
         known
@@ -221,7 +222,7 @@ fn adds_variable(entry: &Finding, known: &[&Finding]) -> bool {
         && sites.any(|site| !known_sites().any(|known| known.matches(site)))
 }
 
-/// Two entries of one bug have at least one of these in common.
+/// The keys under which a finding is indexed. Two entries of one bug have at least one key in common.
 fn lookup_keys(entry: &Finding) -> impl Iterator<Item = &str> {
     let family = entry
         .fingerprint

@@ -4,22 +4,22 @@ use crate::frame::Frame;
 use crate::names;
 pub use crate::trace::Effect;
 
-/// The user's statement in a stack.
+/// The user's statement in a stack, and the function that it calls.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The statement.
+    /// The stack frame of the user's statement.
     pub at: Frame,
-    /// The function that it calls. `None` if the statement makes the access itself, or by one atomic operation.
+    /// The function that the statement calls. `None` if the statement makes the access itself, or by one atomic operation.
     pub callee: Option<String>,
-    /// Whether that function locks or unlocks, judged by its name.
+    /// Whether the called function locks or unlocks, judged by its name.
     pub effect: Option<Effect>,
-    /// Whether that function is the user's own.
+    /// Whether the called function is the user's own lock wrapper, and not a library function.
     pub is_wrapper: bool,
 }
 
 impl Call {
-    /// `None` if the stack has no frame of the user's. With `through_wrappers`, the user's own lock functions count as a
-    /// library's.
+    /// Finds the user's statement in a stack; `None` if no frame is in the user's code. With `through_wrappers`, the user's own lock
+    /// functions count as library functions.
     pub fn of(stack: &[Frame], through_wrappers: bool) -> Option<Call> {
         let innermost = stack.iter().position(is_statement)?;
         // A wrapper may leave the work to a function with any name, such as `lockImpl`.

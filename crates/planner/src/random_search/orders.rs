@@ -8,12 +8,12 @@ use std::collections::HashMap;
 /// Runs go on while the probability of a new order is above 1/N.
 const NEW_ORDER_DIVISOR: usize = 50;
 
-/// How often each order was seen.
+/// Counts how many runs showed each order of events.
 #[derive(Debug, Default)]
 pub(super) struct Orders {
     times: HashMap<u64, usize>,
     runs: usize,
-    /// The orders that were seen once or twice.
+    /// The number of event orders that were seen only once or twice.
     rare: usize,
 }
 

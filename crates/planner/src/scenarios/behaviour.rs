@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
 struct Behaviour {
-    /// Up to two different results.
+    /// Up to two different results that the operation has returned.
     results: BTreeSet<String>,
     blocks: bool,
     has_effect: bool,
@@ -31,17 +31,17 @@ impl Behaviours {
         Behaviours(test.operations.iter().map(of).collect())
     }
 
-    /// Whether it takes or makes something, has no result, has blocked, or has changed the result of another call.
+    /// Whether the operation consumes or produces something, returns `()`, has blocked, or has changed the result of another call.
     pub fn has_effect(&self, operation: usize) -> bool {
         self.0[operation].has_effect
     }
 
-    /// Whether it takes a value, or has had an effect without a prefix.
+    /// Whether the operation takes a value, or has had an effect on a newly constructed structure.
     pub fn changes_new_structure(&self, operation: usize) -> bool {
         self.0[operation].takes_value || self.has_changed_new_structure(operation)
     }
 
-    /// Whether it has had an effect without a prefix. An update of a missing key takes a value too, but has none.
+    /// Whether the operation has had an effect on a newly constructed structure. Updating a missing key takes a value, but has none.
     pub fn has_changed_new_structure(&self, operation: usize) -> bool {
         self.0[operation].changes_new_structure
     }

@@ -1,4 +1,4 @@
-//! Candidates of a given size, and the suffix that observes a scenario's final state.
+//! Generates candidate scenarios of a given size, and the suffix of calls that observes a scenario's final state.
 
 use super::behaviour::Behaviours;
 use super::filling::{self, Ends};
@@ -10,22 +10,22 @@ use std::collections::{HashMap, HashSet};
 
 const MAX_THREADS: usize = 4;
 const MAX_STEPS_PER_THREAD: usize = 4;
-/// The most serial orders, for a test that makes them all for each scenario, and for one that makes those that are needed.
+/// The limit on a scenario's serial orders: for a test that runs them all, and for one that runs only those that are needed.
 const MAX_ORDERS: [u64; 2] = [210, 2520];
 /// An operation that changes the structure is chosen this many times as often as one that observes it.
 const EFFECT_WEIGHT: usize = 6;
-/// The prefixes after which each operation is tried twice, to see whether it has an effect.
+/// The maximum number of set-up steps (prefixes) after which each operation is tried twice, to see whether it has an effect.
 const SURVEY_PREFIXES: usize = 4;
-/// The random scenarios that are tried for each new one.
+/// The maximum number of generation attempts for each new scenario that is requested.
 const ATTEMPTS: usize = 8;
-/// One of this many candidates with a prefix repeats its first step, to get near the end of a block or a capacity.
+/// One in N candidates whose prefix first adds a value repeats that call, to fill the structure near a block end or its capacity.
 const FILLED: usize = 4;
-/// One of this many of those then takes all values but one out again, so that the other end of a queue is there too.
+/// One in N prefixes that fill a structure then removes all values but one, so that a queue's other end is near the boundary too.
 const DRAINED: usize = 3;
 const SUFFIX_STEPS: usize = 3;
 /// The longest prefix after which all pairs of operations are tried in turn.
 const MAX_PAIR_PREFIX: usize = 2;
-/// One of this many of those prefixes may do something else than add values.
+/// One in N prefixes before a pair of operations may use operations that do not add values.
 const OTHER_PREFIX: usize = 4;
 
 fn least(domain: &Domain) -> u8 {
@@ -39,8 +39,8 @@ fn size_of(scenario: &Scenario, test: &Description) -> usize {
     scenario.parts.iter().map(|calls| steps(calls, test)).sum()
 }
 
-/// A pair of steps with a copy of one, in a third thread or beside the other. Two producers and a consumer are an example. Random
-/// scenarios rarely have this shape if a test has many operations.
+/// The variants of a two-step scenario in which one step is copied, into a third thread or an existing one. Two producers and a consumer
+/// are an example. Random scenarios rarely have this shape if a test has many operations.
 fn repetitions(pair: &Scenario) -> Vec<Scenario> {
     let mut all = Vec::new();
     for (copied, other) in [(1, 2), (2, 1)] {
@@ -65,9 +65,9 @@ pub(super) struct Candidates<'a> {
     parents: Vec<Scenario>,
     /// For each length of the prefix, the constructors and pairs of operations that have yet to get their turn, the next one last.
     pairs: [Vec<(usize, [usize; 2])>; MAX_PAIR_PREFIX + 1],
-    /// The scenarios of two threads in which one has waited for the other, each with the part of that thread.
+    /// The two-thread scenarios in which one thread has waited for the other, each with the waiting thread's index in `parts`.
     waits: Vec<(Scenario, usize)>,
-    /// The [repetitions](repetitions) that have yet to get their turn, by their sizes.
+    /// The scenarios with a repeated step (see [repetitions](repetitions)) that have not been handed out yet, by size.
     repeated: HashMap<usize, Vec<Scenario>>,
     ends: Ends,
     pub behaviours: Behaviours,
@@ -113,7 +113,7 @@ impl<'a> Candidates<'a> {
         all
     }
 
-    /// At most `count` scenarios with this many steps that were not given before.
+    /// Generates at most `count` scenarios of `size` steps that were not returned before.
     pub fn new_ones(&mut self, size: usize, count: usize) -> Vec<Scenario> {
         let mut fresh = Vec::new();
         for attempt in 0..count * ATTEMPTS {
@@ -187,7 +187,7 @@ impl<'a> Candidates<'a> {
         scenario.is_valid(test).then(|| self.colliding(scenario))
     }
 
-    /// One of the repetitions with the fewest calls.
+    /// Takes a pending scenario of this size that has a repeated step, choosing at random among those with the fewest calls.
     fn next_repetition(&mut self, size: usize) -> Option<Scenario> {
         let all = self.repeated.get_mut(&size)?;
         let least = all.iter().map(|own| own.calls().count()).min()?;
@@ -210,7 +210,7 @@ impl<'a> Candidates<'a> {
         is_plain && self.behaviours.has_effect(operation) && self.behaviours.has_several_results(operation)
     }
 
-    /// Gives one key to the first call of the prefix and to all calls of the threads.
+    /// Makes the first call of the prefix and all calls after the prefix use the same key, so that they conflict.
     fn colliding(&self, mut scenario: Scenario) -> Scenario {
         let (prefix, threads) = scenario.parts.split_at_mut(1);
         for call in prefix[0].iter_mut().take(1).chain(threads.iter_mut().flatten()) {
@@ -231,7 +231,7 @@ impl<'a> Candidates<'a> {
         (0..test.operations.len()).filter(|operation| !test.is_guard(test.operations[*operation].receiver))
     }
 
-    /// An operation beside itself gets its turn first. One beside an observer gets only one constructor in each round.
+    /// The operation pairs to try, each with a constructor. Self-pairs go first; one with a read-only operation gets one constructor.
     fn all_pairs(&mut self) -> Vec<(usize, [usize; 2])> {
         let mut pairs = Vec::new();
         let (steps, constructors) = (Vec::from_iter(self.steps()), self.test.constructors.len() + 1);
@@ -265,7 +265,7 @@ impl<'a> Candidates<'a> {
         })
     }
 
-    /// A parent with further steps, which may be in a further thread.
+    /// Grows a scenario whose search found something new to `size` steps. The added steps may be in a new thread.
     fn child(&mut self, size: usize) -> Option<Scenario> {
         let mut scenario = self.parents.get(self.generator.below(self.parents.len()))?.clone();
         for _ in 0..size
@@ -285,7 +285,7 @@ impl<'a> Candidates<'a> {
         Some(scenario)
     }
 
-    /// Sometimes, the scenario with a copy of a thread whose only step may block.
+    /// With probability 1/2, duplicates a randomly chosen thread of the scenario, provided that its only step may block.
     fn with_further_waiter(&mut self, scenario: &Scenario) -> Option<Scenario> {
         let threads = scenario.threads();
         let calls = &threads[self.generator.below(threads.len())];
@@ -296,8 +296,8 @@ impl<'a> Candidates<'a> {
         longer.is_valid(self.test).then_some(longer)
     }
 
-    /// A scenario in which a thread has waited, with a further thread that may wait for the same, or with a drop of the other thread's
-    /// handle. Wake-ups are lost between such rivals, and values before such drops.
+    /// Extends a scenario in which a thread has waited: by another thread that may wait for the same event, or by a drop of the waking
+    /// thread's handle. Wake-ups get lost between such rival waiters, and values before such drops.
     fn around_wait(&mut self, size: usize) -> Option<Scenario> {
         let test = self.test;
         let fitting = Vec::from_iter(
@@ -368,7 +368,7 @@ impl<'a> Candidates<'a> {
         }
     }
 
-    /// Adds steps that have not blocked so far, and whose results depend on the state.
+    /// Appends a suffix that observes the final state: steps that have never blocked, and whose results depend on the state.
     pub fn with_suffix(&mut self, mut scenario: Scenario) -> Scenario {
         let (test, suffix) = (self.test, scenario.suffix());
         let mut operations = Vec::from_iter(0..test.operations.len());

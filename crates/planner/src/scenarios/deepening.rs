@@ -1,23 +1,23 @@
 //! Chooses the scenarios that get a longer search.
 //!
-//! Most first searches end long before they are exhaustive, and many scenarios run the same code. So each edge counts the cost of the
-//! searches that have shown it, and the scenarios whose edges have had least come next.
+//! Most first searches end long before they are exhaustive, and many scenarios run the same code. So each edge accumulates the cost of the
+//! searches that have shown it, and the scenarios whose edges have the lowest totals come next.
 
 use super::search::Searched;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_model::cost::Cost;
 use std::collections::{BTreeSet, HashMap};
 
-/// The runs of a scenario's second search, and of its later ones.
+/// The number of runs in a scenario's second, third and fourth search.
 pub(super) const RUNS: [u64; 3] = [128, 512, 2048];
-/// About what the shortest run of a scenario costs.
+/// The approximate cost of the shortest run of a scenario.
 pub(super) const LEAST_COST: Cost = 800;
 
 #[derive(Debug)]
 struct Unfinished {
     scenario: Scenario,
     edges: BTreeSet<u64>,
-    /// The runs of its next search.
+    /// The number of runs in this scenario's next search.
     runs: u64,
 }
 
@@ -28,7 +28,7 @@ pub(super) struct Deepening {
 }
 
 impl Deepening {
-    /// Counts a search. `runs` are those that [`Deepening::take`] has given it, or 0 for a first search.
+    /// Records a scenario's search. `runs` is the number of runs that [`Deepening::take`] gave it, or 0 for a first search.
     pub fn add(&mut self, scenario: &Scenario, searched: &Searched, runs: u64) {
         for edge in &searched.edges {
             *self.spent_on.entry(*edge).or_default() += searched.cost.max(1);
@@ -43,7 +43,7 @@ impl Deepening {
         }));
     }
 
-    /// Takes at most `count` scenarios, with the runs that each is to get.
+    /// Takes at most `count` scenarios for a longer search, and returns them with the number of runs that each gets.
     pub fn take(&mut self, count: usize) -> Option<(Vec<Scenario>, u64)> {
         let (mut scenarios, mut runs) = (Vec::new(), None);
         while scenarios.len() < count {
@@ -63,7 +63,7 @@ impl Deepening {
         Some((scenarios, runs?))
     }
 
-    /// The executions of a scenario grow fast with its calls, so a longer search sees more of a small one.
+    /// A scenario's priority for a longer search. Rare edges raise it. Calls lower it, since executions grow fast with their number.
     fn need(&self, own: &Unfinished) -> u64 {
         let calls = own.scenario.threads().iter().flatten().count() as u64;
         let rarity: u64 = own.edges.iter().map(|edge| (1 << 48) / self.spent_on[edge]).sum();

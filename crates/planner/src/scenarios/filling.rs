@@ -6,9 +6,9 @@ use deadheat_api::protocol::history::Outcome;
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::collections::HashMap;
 
-/// The calls that look for ends. Many structures first grow at 64 values.
+/// The number of repeated calls that look for a structure's block ends and capacity. Many structures first grow at 64 values.
 const SURVEY_CALLS: usize = 66;
-/// These counts are tried for every structure.
+/// The numbers of values with which every structure is filled, wherever its block ends and capacity are.
 const SMALL_COUNTS: [usize; 3] = [2, 3, 4];
 
 /// For each constructor and operation, the numbers of calls after which the next one does something new.
@@ -38,7 +38,7 @@ pub(super) fn survey(test: &Description) -> Vec<Scenario> {
 }
 
 impl Ends {
-    /// Takes in a probe, if it is one of the [`survey`].
+    /// Records the block ends and capacities that a probe shows, if its scenario comes from [`survey`].
     pub fn observe(&mut self, probe: &Probe) {
         if let ([calls], [(history, points), ..]) = (probe.scenario.threads(), &probe.runs[..])
             && calls.len() == SURVEY_CALLS

@@ -13,45 +13,45 @@ use deadheat_api::protocol::history::{Entry, History, Outcome, PENDING, SKIPPED}
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The weights of a new pair of shapes, of operations and of paths, and of a new combination with a third call.
+/// The weight of a new pair of call shapes. The next constants weigh new pairs of operations and of paths, and new call triples.
 const SHAPES: u32 = 16;
 const OPERATIONS: u32 = 4;
 const PATHS: u32 = 2;
 const TRIPLE: u32 = 2;
 /// The weight of new shapes in `a | a, b`: two rivals and a call that sees their effects are the usual test of a structure.
 const RIVALS: u32 = 3 * SHAPES;
-/// The weight of a new way in which another thread changes the result of an operation, as from `Some` to `None`. Each operation has only
-/// a few of them, so even one that only observes gets its turn early.
+/// The weight of a new way in which another thread changes an operation's result, as from `Some` to `None`. Each operation has only a few
+/// such changes, so even a read-only operation is searched early.
 const CHANGE: u32 = 1 << 10;
-/// The weight of a new operation that may see the last effect of a handle, its drop, or both. Its caller must not get only the drop.
+/// The weight of a new operation that may see a handle's last effect, its drop, or both. Its caller must not see only the drop.
 const CLOSING: u32 = 4 * CHANGE;
-/// A call counts this many times if its path or its result depends on which thread runs first.
+/// Multiplies the weight of a call whose path or result depends on which thread runs first.
 const DEPENDENT: u32 = 3;
-/// A combination counts this many times less for each call that only observes.
+/// Divides the weight of a combination of calls, once for each call that only observes the structure.
 const OBSERVER: u32 = 4;
 /// The weight of a blocked call that returns if it is started afresh, or of a panic beside one. Such a scenario fails in some schedule.
 const FAILING: u32 = 1 << 12;
 
-/// The scheduling points of each call of an execution.
+/// The number of scheduling points in each call of an execution.
 pub type Paths = Vec<u64>;
 
-/// Serial runs of a candidate.
+/// A candidate scenario and the results of its serial runs.
 #[derive(Clone, Debug)]
 pub struct Probe {
-    /// The candidate.
+    /// The candidate scenario that was run.
     pub scenario: Scenario,
-    /// The first has its threads in order, and the last has them in reverse. In those between, threads keep their guards.
+    /// The serial runs. The first runs the threads in order, and the last in reverse. In those between, threads keep their guards.
     pub runs: Vec<(History, Paths)>,
 }
 
 impl Probe {
-    /// Whether it has two threads of one step each, and a result depends on which runs first.
+    /// Whether the scenario has two threads of one step each, and a result depends on which runs first.
     pub(super) fn is_dependent_pair(&self, test: &Description) -> bool {
         let mut threads = self.scenario.threads().iter();
         threads.all(|calls| steps(calls, test) == 1) && changes(self).next().is_some()
     }
 
-    /// If there are two threads, and the only step of one has waited in some of the runs but not in all, its part.
+    /// In a two-thread scenario, the index in `parts` of a thread whose only step has waited in some of the runs but not in all.
     pub(super) fn waiter(&self, test: &Description) -> Option<usize> {
         let scenario = Some(&self.scenario).filter(|scenario| scenario.threads().len() == 2)?;
         let has_waited = |part: &usize| {
@@ -67,7 +67,7 @@ impl Probe {
     }
 }
 
-/// Whether another call began during this one.
+/// Whether another call began while the call with index `call` was in progress.
 pub fn is_overtaken(run: &History, call: usize) -> bool {
     let own = &run.entries[call];
     run.entries
@@ -87,7 +87,7 @@ pub(super) fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// The path of each call.
+/// The path of each call: a hash of its operation, its number of scheduling points, and its result without numbers.
 fn paths(scenario: &Scenario, history: &History, points: &Paths) -> Vec<u64> {
     let path = |(((_, call), entry), points): (((usize, &Call), &Entry), &u64)| match &entry.outcome {
         outcome @ Outcome::Returned(_) => hash((call.operation, points, without_numbers(outcome))),
@@ -101,16 +101,16 @@ struct Concurrent {
     thread: usize,
     operation: usize,
     has_effect: bool,
-    /// The first argument that other calls can have too.
+    /// The call's key: its first argument whose value other calls can have too.
     key: Option<u8>,
-    /// Its path in each run, ascending.
+    /// The call's path hash (operation, scheduling points and result) in each serial run, sorted.
     paths: Vec<u64>,
     shape: u64,
-    /// 1 or [`DEPENDENT`].
+    /// The multiplier of the call's weight: [`DEPENDENT`] if its path or result depends on which thread runs first, otherwise 1.
     factor: u32,
 }
 
-/// For each call whose result depends on which of two threads runs first, its operation and its results before and after the other.
+/// Hashes each call whose result depends on which of two threads runs first: its operation and its results in both orders.
 fn changes(probe: &Probe) -> impl Iterator<Item = u64> {
     let calls = probe.scenario.calls().enumerate();
     calls.filter_map(|(number, (part, call))| {
@@ -131,7 +131,7 @@ pub(super) fn without_numbers(outcome: &Outcome) -> Outcome {
     }
 }
 
-/// The calls that depend on a thread that drops a handle directly after it has had an effect.
+/// Coverage entries for the order-dependent calls that run beside a thread which drops a handle directly after an effect on it.
 fn closings(calls: &[Concurrent], test: &Description) -> Vec<Pair> {
     let closes = |two: &&[Concurrent]| {
         let [last, drop] = [&two[0], &two[1]].map(|call| &test.operations[call.operation]);
@@ -149,8 +149,8 @@ fn closings(calls: &[Concurrent], test: &Description) -> Vec<Pair> {
     calls.iter().filter(depends).map(pair).collect()
 }
 
-/// An operation with an effect beside the same call, on a structure that is not new. That is worth a search whatever the probe has
-/// shown, whose results can depend on the earlier runs of its process.
+/// A coverage entry for two threads that make the same state-changing call on a structure that is not empty. That is worth a search
+/// whatever the serial runs showed, since their results can depend on earlier runs in the same process.
 fn twins(scenario: &Scenario, behaviours: &Behaviours) -> Option<Pair> {
     let ([one], [other]) = (&scenario.parts[1][..], &scenario.parts[2][..]) else {
         return None;

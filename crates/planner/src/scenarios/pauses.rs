@@ -6,22 +6,22 @@ use deadheat_model::ThreadId;
 use deadheat_model::execution::{Action, Aim, AimOrder, Log};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// No access has this key, so the other threads do not stop.
+/// A key that no access has. It is used as the target of the other threads, so that they do not stop.
 const NO_KEY: u32 = 0;
 
-/// A thread and its access, and the order of the other threads.
+/// A thread and the access before which it is paused, with the order in which the other threads run.
 pub(super) type Pause = (Aim, AimOrder);
 
-/// The pauses of one search.
+/// The pauses (a thread held before one access) that one scenario's search can still try.
 #[derive(Debug, Default)]
 pub(super) struct Pauses {
     waiting: Vec<Pause>,
-    /// The keys of all pauses so far, with their orders of the other threads.
+    /// The access key of each pause added so far, with the order of the other threads. It prevents duplicates.
     known: HashSet<(u32, AimOrder)>,
 }
 
 impl Pauses {
-    /// Adds the accesses that conflict with one of another thread. The main thread makes only the prefix and the suffix.
+    /// Adds a pause for each access that conflicts with another thread's. Skips the main thread, which runs only prefix and suffix.
     pub fn add(&mut self, log: &Log) {
         let accesses = log.events.iter().filter_map(|event| match &event.action {
             Action::Access(access) if event.thread != ThreadId::MAIN => Some((event, access)),
@@ -62,12 +62,12 @@ impl Pauses {
         }
     }
 
-    /// Takes a pause with the default order.
+    /// Takes a pause in which the other threads run in their default order.
     pub fn take_default(&mut self) -> Option<Pause> {
         Some(self.waiting.remove(self.waiting.iter().position(has_default_order)?))
     }
 
-    /// Takes the pause with the least count, and among those one with the default order.
+    /// Takes the pause with the lowest `count`. Ties go to one in which the other threads run in their default order.
     pub fn take(&mut self, count: impl Fn(&Pause) -> u32) -> Option<Pause> {
         let rank = |pause: &Pause| (count(pause), !has_default_order(pause));
         let next = (0..self.waiting.len()).min_by_key(|at| rank(&self.waiting[*at]))?;
@@ -79,7 +79,7 @@ fn has_default_order((_, order): &Pause) -> bool {
     *order == AimOrder::default()
 }
 
-/// The threads that have ended a wait, each with the waiter.
+/// The pairs of a thread that ended another thread's wait, and the thread that waited.
 fn wake_ups(log: &Log) -> HashSet<(ThreadId, ThreadId)> {
     let wakers = log.events.iter().flat_map(|event| match &event.action {
         Action::After(sources) => sources.iter().map(|source| (*source, event.thread)).collect(),

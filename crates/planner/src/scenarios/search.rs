@@ -15,18 +15,18 @@ use deadheat_model::execution::{Action, AimOrder, Log};
 use deadheat_wire::plan::Policy;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// A search may have this many times its patience if the estimate says that it will then finish.
+/// A search may make this many times its `patience` in runs, if the estimate says that it will then have made every execution.
 const FINISHING_FACTOR: u64 = 3;
-/// And this many times while it shows news.
+/// A search that keeps finding new edges or results may make this many times its `patience` in runs.
 const MAX_FACTOR: u64 = 4;
 
-/// A search with at most this many executions makes no other runs.
+/// A search that is estimated to have at most this many executions only enumerates them, and makes no other runs.
 const FEW_EXECUTIONS: u64 = 12;
 
 /// A scenario with at most this many concurrent calls gets a paused run for each of its conflicting accesses.
 const SMALL_CALLS: usize = 3;
 
-/// It also ends when it has cost this much for each run of its patience, so that costly runs do not keep other scenarios waiting.
+/// A search ends once it has cost this much times its `patience`, so that expensive runs do not keep other scenarios waiting.
 const COST_PER_RUN: Cost = 25_000;
 
 /// What the searches of a test's scenarios have shown.
@@ -35,7 +35,7 @@ pub struct Known {
     lessons: Lessons,
     /// Hashes of edges, and of operations with their results.
     seen: HashSet<u64>,
-    /// A hash of the statement of each key.
+    /// For each access key, a hash of the statement that makes the access.
     statements: HashMap<u32, u64>,
     /// How often a thread was paused before each statement, for each kind of order of the other threads.
     pauses: HashMap<u64, u32>,
@@ -44,19 +44,19 @@ pub struct Known {
 /// The result of one search.
 #[derive(Clone, Debug, Default)]
 pub struct Searched {
-    /// The cost of its runs.
+    /// The total cost of the search's runs.
     pub cost: Cost,
-    /// The schedules that it has tried.
+    /// The number of schedules that the search has tried.
     pub runs: u64,
     /// Every execution was made, and passed.
     pub is_exhaustive: bool,
-    /// All edges that it has shown.
+    /// The hashes of all edges (reads of another thread's write) that the search has shown.
     pub(super) edges: BTreeSet<u64>,
     news: Known,
 }
 
 impl Known {
-    /// Takes in a search. Returns whether it has shown anything new.
+    /// Merges the result of a search. Returns whether that search showed a new edge or result.
     pub fn add(&mut self, searched: &Searched) -> bool {
         let before = self.seen.len();
         self.lessons.add(&searched.news.lessons);
@@ -69,35 +69,35 @@ impl Known {
     }
 }
 
-/// When a search ends that is not exhaustive.
+/// The rule that ends a scenario's search if it does not become exhaustive.
 #[derive(Clone, Copy, Debug)]
 pub enum Patience {
-    /// After this many runs without news.
+    /// The search ends after this many consecutive runs without a new edge or result.
     Quiet(u64),
-    /// After this many runs.
+    /// The search ends after this many runs.
     Fixed(u64),
 }
 
 /// One run with detection.
 #[derive(Clone, Debug)]
 pub enum ScenarioRun {
-    /// It follows a script.
+    /// The run follows a scripted schedule.
     Execute(Job, AimOrder),
-    /// It has a random schedule.
+    /// The run has a random schedule.
     Random(Policy),
 }
 
-/// See the module.
+/// Chooses the runs of one scenario: executions of the exhaustive search, alternating with aimed, paused and random runs.
 #[derive(Debug)]
 pub struct ScenarioSearch<'a> {
     scenario: &'a Scenario,
     known: &'a Known,
     explorer: Explorer,
     pauses: Pauses,
-    /// Whether the last run was one of those.
+    /// Whether the last run came from `pauses`, and so held one thread before an access.
     is_paused: bool,
     policies: Policies,
-    /// The runs without news after which it ends.
+    /// The number of consecutive runs without a new edge or result after which the search ends.
     patience: u64,
     max_runs: u64,
     runs: u64,
@@ -175,7 +175,7 @@ impl<'a> ScenarioSearch<'a> {
         }))
     }
 
-    /// The pause before the statement that has had the fewest in this test.
+    /// A run that pauses a thread before the statement that has had the fewest pauses in this test.
     fn paused_job(&mut self) -> Option<ScenarioRun> {
         let (mut pauses, known) = (std::mem::take(&mut self.pauses), [self.known, &self.result.news]);
         let kind = |(aim, order): &Pause| {
@@ -194,7 +194,7 @@ impl<'a> ScenarioSearch<'a> {
         Some(ScenarioRun::Execute(self.explorer.job_with(aim), order))
     }
 
-    /// Takes in hashes of the statements of new keys.
+    /// Records the statement hash of each new access key.
     pub fn add_statements(&mut self, statements: Vec<(u32, u64)>) {
         self.result.news.statements.extend(statements);
     }
@@ -225,7 +225,7 @@ impl<'a> ScenarioSearch<'a> {
         }
     }
 
-    /// Takes in the result of any run. Returns whether it has shown news.
+    /// Records the result of a run of any kind. Returns whether the run showed a new edge or result.
     pub fn apply(&mut self, history: Option<&History>, cost: Cost) -> bool {
         for ((_, call), entry) in self.scenario.calls().zip(history.map_or(&[][..], |own| &own.entries)) {
             self.see(pairs::hash((call.operation, pairs::without_numbers(&entry.outcome))));
@@ -234,12 +234,12 @@ impl<'a> ScenarioSearch<'a> {
         self.last_news == self.runs
     }
 
-    /// Counts the cost of further runs.
+    /// Adds the cost of further runs to the search's total.
     pub fn charge(&mut self, cost: Cost) {
         self.result.cost += cost;
     }
 
-    /// The runs whose results were applied.
+    /// The number of runs whose results were applied.
     pub fn runs(&self) -> u64 {
         self.runs
     }

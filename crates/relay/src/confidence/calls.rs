@@ -6,25 +6,25 @@ use crate::program::models::Model;
 use crate::program::subject::Subject;
 use deadheat_ir::{Callee, Function, FunctionId, Operation, Value};
 
-/// An indirect call with more targets than this has no effects here.
+/// An indirect call with more targets than this is treated as having no effects.
 const MAX_TARGETS: usize = 4;
 /// How deep wrappers of lock functions may be nested.
 const WRAPPER_DEPTH: usize = 5;
 
-/// The effects of a call or function.
+/// The synchronisation effects of a call or function: whether it locks, unlocks, waits or blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
     /// The change in the number of locks held: a function that only acquires, or only releases, is a wrapper.
     pub locks: i8,
-    /// It acquires some lock, even if it releases it again.
+    /// The call acquires some lock, even if it releases it again.
     pub synchronises: bool,
-    /// It waits for another thread: on a condition variable, semaphore or barrier, or in a join.
+    /// The call waits for another thread: on a condition variable, semaphore or barrier, or in a join.
     pub waits: bool,
-    /// It waits for another thread, for time or for input.
+    /// The call waits for another thread, for time to pass or for input.
     pub blocks: bool,
 }
 
-/// The effects of all calls.
+/// The synchronisation effects of all calls in the program.
 pub(super) struct Calls<'a> {
     pub subject: &'a Subject<'a>,
     tables: FunctionTables,
@@ -93,14 +93,14 @@ impl<'a> Calls<'a> {
             .is_some_and(|value| is_alternative(self.subject.module, self.body(site), value, target))
     }
 
-    /// Whether a target belongs in other fields than the called one. Where the true targets are in code that was not scanned,
-    /// points-to analysis may offer such a function as the only one.
+    /// Whether the program stores `target` only in other struct fields than the one that this call goes through. If the true targets are in
+    /// code that was not scanned, points-to analysis may offer such a function as the only target.
     pub fn is_misplaced(&self, site: Site, target: FunctionId) -> bool {
         self.called(site)
             .is_some_and(|value| self.tables.is_misplaced(self.body(site), value, target))
     }
 
-    /// The pointer of an indirect call.
+    /// The function pointer that an indirect call goes through; `None` for any other instruction.
     fn called(&self, site: Site) -> Option<Value> {
         match self.operation(site) {
             Operation::Call {

@@ -1,6 +1,6 @@
 //! Which threads wake which: through condition variables, semaphores, barriers, and atomics that a loop spins on.
 //!
-//! A channel does not prove an order. Without one, though, nothing that the analysis knows of could order two accesses.
+//! Such a wake-up channel does not prove an order. Without one, though, nothing that the analysis knows of could order two accesses.
 
 use super::calls::{Calls, operations, site};
 use super::routes::Edges;

@@ -8,10 +8,10 @@
 use super::calls::{Calls, site};
 use deadheat_ir::{Function, FunctionId, Terminator};
 
-/// Counts stop here, which also ends loops that take many locks.
+/// The limit on the count of held locks. It also ends the analysis of loops that take many locks.
 const MAX_DEPTH: u8 = 3;
 
-/// The number of locks at each instruction.
+/// The number of locks that the function may hold at each of its instructions.
 pub(super) fn depths(calls: &Calls<'_>, function: FunctionId) -> Vec<u8> {
     let body = &calls.subject.module[function];
     let count = body.instructions.len();
@@ -37,8 +37,8 @@ fn step(depth: u8, change: i8) -> u8 {
     depth.saturating_add_signed(change).min(MAX_DEPTH)
 }
 
-/// The most locks that a path to each instruction acquires and keeps. Back edges do not count: a conditional release would
-/// leave the whole loop in a critical section.
+/// For each instruction, the maximum number of locks that a path to it acquires and keeps. Back edges are ignored, since a conditional
+/// release would leave the whole loop in a critical section.
 fn acquired(body: &Function, order: &[usize], changes: &[i8]) -> Vec<u8> {
     let (mut entries, mut depths) = (vec![0; body.blocks.len()], vec![0; changes.len()]);
     for block in order {
@@ -54,7 +54,7 @@ fn acquired(body: &Function, order: &[usize], changes: &[i8]) -> Vec<u8> {
     depths
 }
 
-/// The locks that paths from each instruction release without having acquired them, merged by `merge`.
+/// For each instruction, the number of locks that paths from it release without having acquired them. `merge` combines the paths.
 fn released(body: &Function, order: &[usize], changes: &[i8], merge: fn(u8, u8) -> u8) -> Vec<u8> {
     // Paths that end the process or unwind say nothing. Blocks of an endless loop start from nothing held.
     let is_dead_end = |block: usize| {

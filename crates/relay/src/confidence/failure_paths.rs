@@ -5,7 +5,7 @@ use deadheat_ir::{Callee, FunctionId, Operation, Terminator};
 
 /// How deep wrappers of `abort` and `exit` may be nested.
 const WRAPPER_DEPTH: usize = 3;
-/// Functions that do not return, although the process goes on or ends in good order.
+/// Functions that do not return but are no failure: the process continues, or ends normally.
 const ORDERLY: [&str; 8] = [
     "pthread_exit",
     "thrd_exit",

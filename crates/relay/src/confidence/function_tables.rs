@@ -8,16 +8,16 @@ use deadheat_ir::{Callee, Constant, Function, FunctionId, Module, Operation, Sym
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
 
-/// The most values that are followed back for one field.
+/// The maximum number of values that are traced back to find the functions stored in one field.
 const MAX_VALUES: usize = 4096;
 
 pub(super) struct FunctionTables {
     fields: FxHashMap<TagId, Vec<FunctionId>>,
-    /// The functions that are in any field.
+    /// The functions that the program stores in any struct field.
     stored: FxHashSet<FunctionId>,
 }
 
-/// Where values come from.
+/// The sources of function pointers: initialisers and stores for each field, and call arguments for each function.
 #[derive(Default)]
 struct Flows<'a> {
     initial: FxHashMap<TagId, Vec<FunctionId>>,

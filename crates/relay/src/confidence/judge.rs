@@ -1,4 +1,4 @@
-//! The rules that make a pair of accesses confident. `crates/relay/DESIGN.md` lists them.
+//! The rules that decide whether a pair of accesses is a confident warning (probably a real race). `crates/relay/DESIGN.md` lists them.
 
 mod threads;
 
@@ -20,25 +20,26 @@ use crate::warnings::place::Place;
 use crate::warnings::rank;
 use crate::warnings::warning::Compared;
 
-/// The number of calls from which on code counts as deep.
+/// The length of a call chain from which an access counts as deep inside code that threads share.
 const SHARED_DEPTH: usize = 3;
-/// The most calls on the way to a confident access. Longer chains usually pass a test that keeps the thread out.
+/// The maximum length of the call chain to an access of a confident warning. Longer chains usually pass a condition that keeps the thread
+/// out.
 const MAX_CALLS: u32 = 12;
 
-/// A confident pair.
+/// A pair of accesses that is probably a real race, with its call chains and its evidence.
 pub(super) struct Verdict<'a> {
     pub pair: [Access<'a>; 2],
     pub routes: [Option<Route>; 2],
     pub evidence: Evidence,
 }
 
-/// An access with the chain that leads to it.
+/// An access with the call chain that leads to it.
 struct Reached<'a> {
     access: Access<'a>,
     chain: Chain,
 }
 
-/// What is known of a place as a whole.
+/// The locking discipline of a variable or field: the lock inferred from its accesses, and the lock that the source declares.
 struct Discipline<'a> {
     inferred: Option<Inferred>,
     declared: Option<&'a String>,
@@ -50,7 +51,7 @@ pub(super) struct Judge<'a> {
     options: &'a Options,
     routes: Routes<'a>,
     channels: Channels,
-    /// By root: several of its threads surely run at once.
+    /// For each thread root, whether several of its threads surely run at once.
     is_parallel: Vec<bool>,
 }
 
@@ -73,7 +74,8 @@ impl<'a> Judge<'a> {
         &self.routes.usage
     }
 
-    /// The best confident pair of a place, or the doubt about the pair that came closest.
+    /// Returns the pair of accesses to a variable or field that has the strongest evidence of a race. If no pair is confident, returns the
+    /// doubt about the pair that came closest.
     pub fn place<'b>(
         &self,
         place: Place,
@@ -151,7 +153,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// A pair that a hunt has proven.
+    /// Finds a pair among `accesses` that a hunt has proven to race.
     fn proven<'b>(&self, accesses: &[Access<'b>]) -> Option<Verdict<'b>> {
         let pair = self.options.observed.proven.iter().find_map(|sides| {
             let [a, b] = sides
@@ -235,7 +237,8 @@ impl<'a> Judge<'a> {
         Ok((evidence, sides.map(|side| side.chain)))
     }
 
-    /// The rule that one side follows and the other does not. The less is known of the object, the clearer the majority must be.
+    /// The declared or inferred locking rule that the pair breaks, as evidence of a race. For an inferred rule, one access must hold the
+    /// lock and the other not; the less is known of the object, the larger the majority that holds it must be.
     fn broken_rule(&self, pair: [Access<'_>; 2], discipline: &Discipline<'_>, is_one_object: bool) -> Option<Evidence> {
         let is_unlocked = |access: &Access<'_>| self.locks(access).next().is_none() && !access.class.atomic;
         if let Some(lock) = discipline.declared.filter(|_| pair.iter().any(is_unlocked)) {
@@ -287,7 +290,8 @@ impl<'a> Judge<'a> {
             .filter(move |name| !is_control(name))
     }
 
-    /// One side must hold no lock at all. For a single object, it is enough if all locks of both sides are known.
+    /// Checks that no unidentified lock could protect the pair: one access must hold no lock at all. For an object that exists only once,
+    /// it is enough if all locks of both accesses are known.
     fn check_locks(&self, sides: &[Reached<'_>; 2], is_one_object: bool) -> Result<(), Doubt> {
         let is_unlocked = |side: &Reached<'_>| side.chain.locks == 0 && self.locks(&side.access).next().is_none();
         let is_known = |side: &Reached<'_>| {
@@ -301,7 +305,7 @@ impl<'a> Judge<'a> {
         is_clear.then_some(()).ok_or(Doubt::Locks)
     }
 
-    /// The patterns of the rank that suggest an order, and what hunts have tested.
+    /// Rejects a pair that a hunt has found to be ordered, or that matches one of the ranking's patterns that suggest an order.
     fn check_known_orders(&self, pair: [Access<'_>; 2]) -> Result<(), Doubt> {
         let [a, b] = pair.map(|access| access.site());
         let is_pair = |[x, y]: &[Vec<Site>; 2]| x.contains(&a) && y.contains(&b) || x.contains(&b) && y.contains(&a);
@@ -315,7 +319,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Whether the side without the lock may do without it.
+    /// Rejects a pair whose unlocked access may not need the lock, because its thread owns the object or a hand-off orders the accesses.
     fn check_outlier(&self, sides: &[Reached<'_>; 2], is_one_object: bool) -> Result<(), Doubt> {
         let [a, b] = sides;
         let is_first = (a.chain.locks, self.locks(&a.access).count()) < (b.chain.locks, self.locks(&b.access).count());
@@ -352,7 +356,8 @@ impl<'a> Judge<'a> {
         (is_lost_update || !is_handed_over).then_some(()).ok_or(Doubt::HandOff)
     }
 
-    /// Whether both sides access the argument of one start function. A library or kernel starts such a thread for each object.
+    /// Whether both accesses go to the argument of the same thread start function. A library or kernel starts such a thread for each
+    /// object.
     fn serves_one_object(&self, a: &Reached<'_>, b: &Reached<'_>) -> bool {
         let start = |side: &Reached<'_>| {
             let route = side.chain.route();
@@ -366,7 +371,7 @@ impl<'a> Judge<'a> {
         !self.compared.subject.has_start && start(a).is_some_and(|own| Some(own) == start(b))
     }
 
-    /// The evidence for a variable without a locking rule.
+    /// The evidence of a race on a variable that has no locking rule, taken from the way in which the threads use it.
     fn usage_evidence(&self, [write, other]: &[Reached<'_>; 2]) -> Result<Evidence, Doubt> {
         let usage = self.usage();
         let (writer, reader) = (write.access.class.root, other.access.class.root);
@@ -407,8 +412,8 @@ impl<'a> Judge<'a> {
         self.channels.wakes(a, b) && self.channels.wakes(b, a)
     }
 
-    /// Whether a helper thread gets to an access only deep in code that it shares with the thread it works for. A test of
-    /// the thread's role, which the analysis cannot decide, usually keeps it from there.
+    /// Whether a helper thread reaches an access only deep inside code that it shares with the thread it works for. A check of the thread's
+    /// role, which the analysis cannot decide, usually keeps the helper out of that code.
     fn may_be_another_threads_code(&self, side: &Reached<'_>) -> bool {
         let own = side.access.class.root;
         let runs_it = |other: usize| {
@@ -420,8 +425,8 @@ impl<'a> Judge<'a> {
         side.chain.route().calls.len() >= SHARED_DEPTH && partners.any(runs_it)
     }
 
-    /// Whether an access is made only once, so that a single wake-up may order it: before the other thread gets its first
-    /// work, or after it has finished the last.
+    /// Whether an access is made only once, so that a single wake-up may order it: before the other thread gets its first work, or after
+    /// that thread has finished its last.
     fn happens_once_in_order(&self, side: &Reached<'_>, other: &Reached<'_>) -> bool {
         let (own, others) = (side.access.class.root, other.access.class.root);
         let is_set_up = self.creation_towards(own, others).is_some() && other.access.class.waited[0] != Waited::No;

@@ -9,7 +9,7 @@ use crate::domain::access_path::{Site, Step};
 use crate::domain::guard::{Guard, GuardName};
 use deadheat_ir::{Function, FunctionId, Operation, Value};
 
-/// The most loads on the way to an object that are compared.
+/// The maximum number of nested loads that are compared to decide whether two expressions name the same object.
 const MAX_LOADS: usize = 3;
 
 /// The lock of the critical section around an access, if it is a member of the accessed object.
@@ -38,7 +38,7 @@ fn definition(body: &Function, value: Value) -> Option<&Operation> {
     Some(&body.definition(value.local()?)?.operation)
 }
 
-/// An address as a pointer and a constant offset.
+/// Splits an address into a base pointer and a constant offset.
 fn member(body: &Function, mut address: Value) -> (Value, i64) {
     let mut offset = 0_i64;
     while let Some(Operation::Offset {

@@ -1,4 +1,4 @@
-//! Infers the lock of a place from the accesses that hold it.
+//! Infers which lock protects a variable or field, from the locks that its accesses hold.
 
 use super::Access;
 use crate::contexts::top_down::TopDown;
@@ -18,18 +18,17 @@ struct Holders<'a> {
     write: Option<Access<'a>>,
 }
 
-/// A locking rule, and the lines that follow it in some context.
+/// An inferred locking rule, and the source lines that hold its lock in at least one calling context.
 pub(super) struct Inferred {
     pub rule: LockingRule,
     pub lines: FxHashSet<u32>,
-    /// The lines that write under the lock, and all that write.
+    /// The number of source lines that write under the lock, and the number of all lines that write.
     pub writes: [usize; 2],
 }
 
-/// The lock that is held on the most source lines. A lock that one thread holds for a long time covers many accesses by
-/// accident. So more than one thread must hold it, and some write must hold it in a critical section. That write must hold
-/// it in all contexts: a wrong target of an indirect call may return with a lock, which then seems held in some contexts of
-/// much unrelated code.
+/// Infers the protecting lock as the one held on the most source lines. A lock that one thread holds for a long time covers many accesses
+/// by accident, so more than one thread must hold it, and some write must hold it in a critical section. That write must hold it in all
+/// contexts: a wrong target of an indirect call may return with a lock, which then seems held in some contexts of much unrelated code.
 pub(super) fn infer(
     found: &TopDown,
     accesses: &[Access<'_>],
@@ -77,7 +76,7 @@ pub(super) fn infer(
     })
 }
 
-/// Whether the lock is part of the accessed object, or hangs on it.
+/// Whether the lock is part of the accessed object, or is reached through a pointer in it.
 pub(super) fn is_in_object(lock: &GuardName) -> bool {
     matches!(lock, GuardName::Relative(_))
 }

@@ -1,8 +1,8 @@
-//! Where a thread that the current one creates is surely running.
+//! Finds the code of a creating thread during which the created thread is surely running.
 //!
-//! The main analysis knows where a thread *may* run. It keeps a thread alive if it cannot match the join, and from the
-//! second iteration of a loop on. Here any join that may be of the thread ends it, and back edges are ignored. So set-up code,
-//! lazy initialisation and code after such a join never count as running beside it.
+//! The main analysis knows where a thread *may* run. It keeps a thread alive if it cannot match the join, and from the second iteration of
+//! a loop on. Here any join that may refer to the thread ends it, and back edges are ignored. So set-up code, lazy initialisation and code
+//! after such a join never count as concurrent with the thread.
 
 use super::calls::{Calls, site};
 use super::routes::Edges;
@@ -11,10 +11,10 @@ use deadheat_ir::{FunctionId, Terminator};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
-/// How often the callers of creations and joins are gone through.
+/// The maximum number of rounds that propagate thread creations and joins to their callers.
 const ROUNDS: usize = 12;
 
-/// What has happened to the thread since the function was entered. Merging paths takes the maximum.
+/// Whether the created thread has been started or joined since the current function was entered. Merging paths takes the maximum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     #[default]
@@ -36,14 +36,14 @@ impl Phase {
 
 #[derive(Default)]
 pub(super) struct Phases {
-    /// The phases in the functions that create the thread or join any, by instruction, and last at the return.
+    /// For each function that creates the thread or joins any thread, the phase at each instruction, followed by the phase at the return.
     by_instruction: FxHashMap<FunctionId, Vec<Phase>>,
-    /// The functions and loops whose next iteration may begin after a creation and before any join.
+    /// The loops, as function and loop number, whose next iteration may begin after the thread's creation and before any join.
     creating_loops: BTreeSet<(u32, usize)>,
 }
 
 impl Phases {
-    /// `edges` are the calls of the creating thread.
+    /// Computes where the thread started at `creation` is running. `edges` are the calls of the creating thread.
     pub fn of(calls: &Calls<'_>, edges: &Edges, creation: Site) -> Phases {
         let mut phases = Phases::default();
         let joins = |function: &FunctionId| {
@@ -164,7 +164,7 @@ impl Phases {
     }
 }
 
-/// Whether a join reads its handle where only other creations leave theirs.
+/// Whether a join surely waits for another thread: it reads its handle from a different location than `creation` writes.
 fn joins_another(calls: &Calls<'_>, function: FunctionId, at: usize, creation: Site) -> bool {
     let (read, own) = (
         calls.subject.handle_read(function, at),

@@ -22,11 +22,11 @@ use std::rc::Rc;
 /// How the target of a call is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Resolution {
-    /// It is the only target, the caller names it, or a run has called it there.
+    /// The callee is the only target, the caller names it, or a run has called it from this call site.
     Exact,
-    /// It is one of the functions that the program stores in the field.
+    /// The callee is one of the functions that the program stores in the struct field that the call goes through.
     Field,
-    /// It is one of the callbacks of an event loop.
+    /// The callee is one of the callbacks of an event loop.
     Event,
 }
 
@@ -93,12 +93,12 @@ impl Edges {
         self.callers.get(&function).into_iter().flatten().copied()
     }
 
-    /// The starts and all callees.
+    /// The thread root's start functions, and all callees of its calls.
     pub fn functions(&self) -> impl Iterator<Item = FunctionId> + '_ {
         self.starts.iter().chain(self.callers.keys()).copied()
     }
 
-    /// The functions that these calls lead to from the starts.
+    /// The functions that are reachable through these calls from the thread root's start functions.
     pub fn reached(&self) -> FxHashSet<FunctionId> {
         let (mut reached, mut due) = (FxHashSet::default(), Vec::from_iter(self.starts.iter().copied()));
         while let Some(function) = due.pop() {
@@ -110,13 +110,13 @@ impl Edges {
     }
 }
 
-/// Which chains a search may use.
+/// The restrictions on the call chains that a search may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Policy {
     pub root: usize,
-    /// The access must come while the threads of this creation run.
+    /// If set, the access must happen while the threads started by this creation call are running.
     pub beside: Option<Site>,
-    /// Whether a call through a field may have several targets.
+    /// Whether the chain may include a call through a struct field that has several possible targets.
     pub dispatch: bool,
     /// Whether the chain may pass functions that set up or tear down objects.
     pub lifecycle: bool,
@@ -142,14 +142,14 @@ struct Search {
     nodes: FxHashMap<State, Node>,
 }
 
-/// The best chain to an access.
+/// The call chain to an access that holds the fewest locks.
 #[derive(Clone)]
 pub(super) struct Chain {
     search: Rc<Search>,
     state: State,
     /// The number of locks that may be held at the access.
     pub locks: u8,
-    /// The number of calls.
+    /// The number of calls in the chain.
     pub length: u32,
     /// The access is made again and again, in a loop that waits for work, input or time.
     pub repeats: bool,
@@ -191,7 +191,7 @@ impl<'a> Routes<'a> {
         }
     }
 
-    /// The chain to an instruction with the fewest locks; of equals, one that repeats.
+    /// The call chain to an instruction that holds the fewest locks. Ties go to a chain that is executed repeatedly.
     pub fn to(&self, site: Site, policy: Policy) -> Option<Chain> {
         let function = FunctionId::new(site.function);
         let is_start = self.edges[policy.root].starts.contains(&function);
@@ -230,7 +230,7 @@ impl<'a> Routes<'a> {
         self.usage.is_lifecycle(site, is_start)
     }
 
-    /// Where a root's thread runs beside the threads of a creation.
+    /// Finds where the thread of `root` runs concurrently with the threads started at `creation`. The result is cached.
     pub fn phases(&self, root: usize, creation: Site) -> Rc<Phases> {
         let compute = || Rc::new(Phases::of(&self.usage.calls, &self.edges[root], creation));
         Rc::clone(self.phases.borrow_mut().entry((root, creation)).or_insert_with(compute))

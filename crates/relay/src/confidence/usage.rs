@@ -1,4 +1,4 @@
-//! What the code around an instruction says about it. All of this is read from one function, on demand.
+//! Facts about an instruction that follow from the code around it. They are computed for one function at a time, on demand.
 
 use super::calls::{Calls, site};
 use super::{critical_sections, failure_paths};
@@ -45,10 +45,10 @@ const LIFECYCLE_WORDS: [&str; 29] = [
 ];
 
 struct Facts {
-    /// By instruction.
+    /// For each instruction, the number of locks that the function may hold there.
     locks: Vec<u8>,
     is_marked: Vec<bool>,
-    /// By block.
+    /// For each basic block, whether every path from it ends in a failure of the process.
     is_failing: Vec<bool>,
     is_in_service_loop: Vec<bool>,
     is_after_wait: Vec<bool>,
@@ -57,13 +57,13 @@ struct Facts {
 /// Where the pointer of an access comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// This parameter of the function.
+    /// The pointer is the function's parameter with this index.
     Parameter(usize),
-    /// An allocation, the stack or a per-thread register: the object is the thread's own.
+    /// The pointer comes from an allocation, the stack or a per-thread register, so the object is the thread's own.
     Own,
-    /// A critical section, or a call that has one: the thread may have taken the object out of a queue or pool.
+    /// The pointer comes from a critical section, or a call that has one: the thread may have taken the object out of a queue or pool.
     Taken,
-    /// Memory that was read without a lock, or something unknown.
+    /// The pointer was read from memory without a lock, or its origin is unknown.
     Other,
 }
 
@@ -86,7 +86,7 @@ impl<'a> Usage<'a> {
         self.facts[site.function as usize].get_or_init(|| Facts::of(&self.calls, FunctionId::new(site.function)))
     }
 
-    /// The number of locks that the function may hold here.
+    /// The number of locks that the function may hold at this instruction.
     pub fn locks(&self, site: Site) -> u8 {
         self.facts(site).locks[site.instruction as usize]
     }
@@ -97,7 +97,7 @@ impl<'a> Usage<'a> {
             || matches!(self.calls.operation(site), Operation::Assembly { atomic: false, .. })
     }
 
-    /// Whether the process fails after this on every path. In a thread's start function, `serve(); exit(1);` is no failure
+    /// Whether the process fails on every path after this instruction. In a thread's start function, `serve(); exit(1);` is not a failure
     /// path.
     pub fn is_failing(&self, site: Site, is_start: bool) -> bool {
         self.facts(site).is_failing[self.calls.block(site)] && !(is_start && self.calls.effects(site).blocks)
@@ -110,12 +110,12 @@ impl<'a> Usage<'a> {
         section.is_some_and(|section| matches!(&module[section], ".init.text" | ".exit.text"))
     }
 
-    /// Whether it is in a loop that waits for work, input or time.
+    /// Whether the instruction is in a loop that waits for work, input or time.
     pub fn is_in_service_loop(&self, site: Site) -> bool {
         self.facts(site).is_in_service_loop[self.calls.block(site)]
     }
 
-    /// Whether the function may have waited for another thread before.
+    /// Whether the function may have waited for another thread before it reaches this instruction.
     pub fn is_after_wait(&self, at: Site) -> bool {
         let (function, block) = (FunctionId::new(at.function), self.calls.block(at));
         let mut before = self.calls.body(at).blocks[block].start as usize..at.instruction as usize;
@@ -330,7 +330,7 @@ fn tested(body: &Function, terminator: &Terminator) -> Vec<usize> {
     }
 }
 
-/// The instructions that a value is computed from. Without `arithmetic`, only through tests against constants.
+/// The instructions that a value is computed from. Unless `arithmetic` is set, the value is traced only through tests against constants.
 fn sources(body: &Function, value: Value, arithmetic: bool) -> Vec<usize> {
     let (mut found, mut due) = (Vec::new(), vec![value]);
     for _ in 0..2 * MAX_STEPS {
@@ -366,8 +366,8 @@ fn same_address(body: &Function, a: Value, b: Value) -> bool {
     a == b || matches!((operation(a), operation(b)), (Some(x @ Operation::Offset { .. }), Some(y)) if x == y)
 }
 
-/// Whether one of the words of a name, in snake case or camel case, is a lifecycle word. C++ constructors and destructors
-/// count too.
+/// Whether a function name, in snake case or camel case, contains a word for set-up or teardown, such as `init` or `free`. C++ constructors
+/// and destructors count too.
 fn is_lifecycle_name(name: &str) -> bool {
     let is_mangled = name.starts_with("_Z");
     if is_mangled

@@ -2,14 +2,14 @@
 
 use std::hash::{Hash, Hasher};
 
-/// A digest of what a value is hashed by.
+/// A 128-bit digest of the data that the value's `Hash` implementation writes.
 pub(crate) fn digest(value: &impl Hash) -> u128 {
     let mut hasher = Wide::default();
     value.hash(&mut hasher);
     hasher.wide()
 }
 
-/// Two folded products of what comes, each with what came before.
+/// A 128-bit hasher. Each of its two halves mixes every input word with its previous state by a folded multiplication.
 #[derive(Default)]
 pub(crate) struct Wide(u64, u64);
 
@@ -19,7 +19,7 @@ fn folded(a: u64, b: u64) -> u64 {
 }
 
 impl Wide {
-    /// The digest.
+    /// The 128-bit digest of the input so far.
     pub(crate) fn wide(&self) -> u128 {
         let high = folded(self.0 ^ 0xd6e8_feb8_6659_fd93, 0x9e37_79b9_7f4a_7c15);
         let low = folded(self.1 ^ 0xca5a_8263_9512_1157, 0xc2b2_ae3d_27d4_eb4f);

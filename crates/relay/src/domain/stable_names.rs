@@ -1,20 +1,20 @@
 //! Serialises the numbers of symbols and functions as names that stay the same when other files change.
 //!
-//! A value holds indices into a table of its names. Serde passes no context, so the table belongs to the thread meanwhile.
+//! A serialised value holds indices into a table of its names. Serde passes no context, so the table is thread-local while it is in use.
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// What a number stands for.
+/// Whether a number identifies a symbol or a function.
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
     Symbol,
     Function,
 }
 
-/// The names of one program.
+/// Converts between the symbol and function numbers of one program and their stable names.
 pub(crate) trait Naming {
     fn name(&self, kind: Kind, number: u32) -> u64;
     fn number(&self, kind: Kind, name: u64) -> Option<u32>;
@@ -30,7 +30,7 @@ thread_local! {
     static TABLE: RefCell<Option<Table>> = const { RefCell::new(None) };
 }
 
-/// Reads or writes a value whose table starts with these names. Returns the final table too.
+/// Runs `work`, which serialises or deserialises a value, with a name table that starts as `names`. Returns the result and the final table.
 pub(crate) fn with<T>(naming: Arc<dyn Naming>, names: Vec<u64>, work: impl FnOnce() -> T) -> (T, Vec<u64>) {
     let indices = FxHashMap::default();
     TABLE.set(Some(Table { naming, names, indices }));
@@ -82,7 +82,7 @@ named! {
     function_number, Function
 }
 
-/// What each creation starts, written by names.
+/// Serialises the map from thread creation sites to their start functions, with stable names in place of numbers.
 pub(crate) mod creations {
     use super::symbol_number;
     use crate::domain::access_path::Site;

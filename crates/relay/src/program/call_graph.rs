@@ -3,7 +3,7 @@
 use crate::program::subject::Subject;
 use deadheat_ir::{Callee, Constant, FunctionId, Operation, Value};
 
-/// Functions that an indirect call is taken to call at most.
+/// The maximum number of targets that are considered for an indirect call.
 pub const TARGETS: usize = 64;
 
 /// Which functions a function depends on: those that it calls, and those whose addresses it passes to a call (what a
@@ -43,7 +43,7 @@ pub fn call_graph(subject: &Subject<'_>) -> Vec<Vec<usize>> {
         .collect()
 }
 
-/// The components, in levels: each depends on earlier levels only.
+/// Groups the strongly connected components into levels, so that each component depends only on earlier levels.
 pub(crate) fn levels(graph: &[Vec<usize>]) -> Vec<Vec<Vec<usize>>> {
     let components = components(graph);
     let mut of = vec![0; graph.len()];
@@ -66,8 +66,7 @@ pub(crate) fn levels(graph: &[Vec<usize>]) -> Vec<Vec<Vec<usize>>> {
     levels
 }
 
-/// How high each function is above those that it depends on, as far as they are in order: edges that close a circle of a
-/// depth-first walk are left out.
+/// The height of each function: the length of its longest chain of dependencies, ignoring the back edges of a depth-first search.
 pub fn heights(graph: &[Vec<usize>]) -> Vec<usize> {
     let count = graph.len();
     let (mut seen, mut open, mut heights) = (vec![false; count], vec![false; count], vec![0; count]);

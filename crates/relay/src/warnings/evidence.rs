@@ -1,4 +1,4 @@
-//! Why a warning is confident, or why it is not.
+//! The reasons why a warning is, or is not, confident (probably a real race).
 
 use crate::contexts::guarded_access::ClassKey;
 use crate::domain::access_path::Site;
@@ -8,21 +8,21 @@ use deadheat_ir::FunctionId;
 /// The assessment of a warning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Confidence {
-    /// Another pair stands for its place, or it has no place.
+    /// The warning was not assessed: another pair represents its variable or field, or it has no known variable or field.
     #[default]
     Unassessed,
-    /// It is the best pair of a place that has no confident pair.
+    /// The warning is the best pair of a variable or field that has no confident pair.
     Doubted(Doubt),
-    /// It is probably real.
+    /// The warning is probably a real race.
     Confident(Evidence),
 }
 
-/// What speaks for a race.
+/// The evidence that a warning is a real race.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
     /// A hunt proved a race between the two lines.
     Proven,
-    /// The source declares the lock of the place, and one side does not hold it.
+    /// The source declares this lock for the variable or field, and one of the two accesses does not hold it.
     Declared(String),
     /// Other accesses hold a lock that one side does not hold.
     Outlier(Box<LockingRule>),
@@ -37,7 +37,7 @@ pub enum Evidence {
 }
 
 impl Evidence {
-    /// Orders the confident warnings: the higher, the earlier.
+    /// The sort key of confident warnings. Those with higher values are listed first.
     pub(crate) fn strength(&self) -> u8 {
         match self {
             Evidence::Proven => 6,
@@ -51,41 +51,42 @@ impl Evidence {
     }
 }
 
-/// The lock that most accesses to a place hold.
+/// An inferred locking rule: the lock that most accesses to a variable or field hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockingRule {
-    /// The lock.
+    /// The lock that protects the variable or field.
     pub lock: GuardName,
-    /// An access that holds it, from which the lock can be named.
+    /// An access that holds the lock, from which the lock's name can be derived.
     pub example: (ClassKey, Site),
-    /// Source lines that access the place with the lock.
+    /// The number of source lines that access the variable or field with the lock held.
     pub holding: usize,
-    /// Source lines that access the place, apart from its initialisation.
+    /// The number of source lines that access the variable or field, apart from its initialisation.
     pub total: usize,
-    /// Whether the two numbers count only lines that write.
+    /// Whether `holding` and `total` count only lines that write.
     pub counts_writes: bool,
 }
 
-/// Why a pair is not confident. A later variant is met only by a pair that passed the checks of the earlier ones.
+/// Why a pair of accesses is not a confident warning. A later variant applies only to a pair that passed the checks of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Doubt {
-    /// No locking rule or usage pattern supports it.
+    /// No locking rule or usage pattern suggests a race.
     NoEvidence,
-    /// It needs an unresolved indirect call, a failure path, initialisation or teardown, or the race is marked as intended.
+    /// An access is reached only through an unresolved indirect call, a failure path, initialisation or teardown, or the race is marked as
+    /// intended.
     Route,
-    /// One side is a signal handler.
+    /// One of the two accesses is in a signal handler.
     SignalHandler,
     /// The two threads may never run together.
     Threads,
     /// A lock that the analysis cannot match may protect both sides.
     Locks,
-    /// One side runs before the other thread is created, or after a join.
+    /// One access happens before the other thread is created, or after a join.
     Phase,
     /// The object may belong to one thread at a time.
     Ownership,
     /// A flag, queue or condition variable may order the accesses.
     HandOff,
-    /// A hunt tested the hand-off between the two lines, and it held.
+    /// A hunt tested the hand-off between the two lines, and the accesses stayed ordered.
     Tested,
 }
 

@@ -65,7 +65,7 @@ pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Sit
     })
 }
 
-/// A lock behind a pointer is named by the pointer: `locks[…]` for `locks->[…]+0`.
+/// Simplifies a lock's name. A lock behind a pointer is named by the pointer: `locks[…]` for `locks->[…]+0`.
 fn tidy(name: String) -> String {
     let name = name.replace("->[…]", "[…]");
     name.trim_end_matches("+0").trim_end_matches("->").into()
@@ -96,7 +96,7 @@ fn enclosing(module: &Module, class: &ClassKey, site: Site) -> Vec<(StructId, i6
     found
 }
 
-/// `conn->lock`: the member of a struct at an offset.
+/// The name of the struct member at an offset, such as `conn->lock`.
 fn member(module: &Module, structure: StructId, offset: i64) -> Option<String> {
     let layout = &module[structure];
     let offset = u64::try_from(offset).ok().filter(|offset| *offset < layout.size)?;

@@ -1,4 +1,4 @@
-//! The variable or field that an access goes to. All pairs on one place are one warning to a user.
+//! The *place* of an access: the variable or field that it goes to. A user sees all racing pairs on one place as one warning.
 
 use crate::contexts::field_route::FieldRoute;
 use crate::contexts::guarded_access::ClassKey;
@@ -16,7 +16,7 @@ pub enum Place {
 }
 
 impl Place {
-    /// The place of a class of accesses, if it has one.
+    /// The variable or field that a class of accesses goes to, if it is known.
     pub fn of(module: &Module, class: &ClassKey) -> Option<Place> {
         let Some(Root::Global(number)) = object_of(class) else {
             return class.route.map(Place::Field);
@@ -29,7 +29,7 @@ impl Place {
         Some(Place::Variable(SymbolId::new(number), member))
     }
 
-    /// The place of a pair. If one side covers a whole struct, the other side names the member.
+    /// The variable or field that a pair of accesses goes to. If one access covers a whole struct, the other determines the member.
     pub fn of_pair(module: &Module, mut sides: [&ClassKey; 2]) -> Option<Place> {
         sides.sort_by_key(|class| class.size);
         let places = sides.map(|class| Place::of(module, class));

@@ -1,4 +1,4 @@
-//! What the rules need to know of threads and objects: which threads run together, and which objects exist once.
+//! Facts that the confidence rules need about threads and objects: which threads run concurrently, and which objects exist only once.
 
 use super::{Access, Judge, policy};
 use crate::contexts::guarded_access::ClassKey;
@@ -10,7 +10,7 @@ use crate::warnings::lock_order::LockCycle;
 use deadheat_ir::FunctionId;
 
 impl Judge<'_> {
-    /// Whether a path names the same memory in every thread that uses it.
+    /// Whether the access path of `class` names the same memory in every thread that uses it.
     pub(super) fn is_one_object(&self, class: &ClassKey) -> bool {
         let Some(path) = class.path.as_deref().filter(|path| !path.is_indexed()) else {
             return false;
@@ -35,7 +35,8 @@ impl Judge<'_> {
             .is_none_or(Option::is_some)
     }
 
-    /// The kind of a root. A function that a run has started a thread with is a thread.
+    /// The kind of a thread root. A function whose address is handed to other code counts as a thread if a run has started a thread with
+    /// it.
     pub(super) fn kind(&self, root: usize) -> RootKind {
         let root = &self.found.roots[root];
         match self.options.observed.threads.contains_key(&root.key.function) {
@@ -75,8 +76,8 @@ impl Judge<'_> {
         is_observed || root.many && root.kind == RootKind::Thread && root.creators.iter().any(is_in_loop)
     }
 
-    /// Whether only the access's own thread gets to it, and that thread exists once. Then it does not matter which of the
-    /// functions in a field a call goes to: if the access is made at all, this thread makes it.
+    /// Whether only the access's own thread can reach it, and that thread exists once. Then it does not matter which of the functions
+    /// stored in a field an indirect call goes to: if the access is made at all, this thread makes it.
     pub(super) fn is_one_threads_code(&self, access: &Access<'_>) -> bool {
         let own = access.class.root;
         let is_thread = |root: &usize| self.kind(*root) != RootKind::Handler;
@@ -101,7 +102,7 @@ impl Judge<'_> {
         self.options.always_parallel || knows(a, b) || knows(b, a) || is_nested(a.root) || is_nested(b.root)
     }
 
-    /// The creation in `ancestor`'s thread from which `root`'s threads descend.
+    /// The thread creation call in `ancestor`'s thread from which `root`'s threads descend.
     pub(super) fn creation_towards(&self, ancestor: usize, mut root: usize) -> Option<Site> {
         let roots = &self.found.roots;
         if self.options.always_parallel || ancestor == root || !self.compared.subject.has_start {
@@ -119,7 +120,8 @@ impl Judge<'_> {
         None
     }
 
-    /// Whether a cycle is between two locks, on resolved calls, with no lock unaccounted for that could keep it from closing.
+    /// Whether a lock cycle is a confident warning: it has two locks, is reached through resolved calls, and no unidentified lock could
+    /// prevent the deadlock.
     pub(in crate::confidence) fn cycle(&self, cycle: &LockCycle) -> bool {
         let [a, b] = &cycle.edges[..] else { return false };
         let is_clear = [(a, b), (b, a)].into_iter().all(|(edge, other)| {
