@@ -1,5 +1,5 @@
-//! Concurrency coverage: which lines ran beside another thread, which locks and atomics were contended, and which functions
-//! never ran beside each other.
+//! Concurrency coverage: which lines ran while another thread existed, which locks and atomics were contended, and which functions never
+//! ran concurrently.
 
 pub mod functions;
 pub mod summary;
@@ -16,9 +16,9 @@ pub type Files = BTreeMap<String, BTreeMap<u32, Line>>;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u32, Option<u32>)", into = "(u32, Option<u32>)")]
 pub struct Line {
-    /// The runs in which it ran while another thread existed.
+    /// The number of runs in which the line ran while another thread existed.
     pub concurrent: u32,
-    /// If it locks or uses an atomic: the runs in which another thread used that object too.
+    /// For a line that locks or uses an atomic, the number of runs in which another thread used that object too.
     pub contended: Option<u32>,
 }
 
@@ -34,20 +34,20 @@ impl From<Line> for (u32, Option<u32>) {
     }
 }
 
-/// The coverage of some tests or inputs, with one run each.
+/// The concurrency coverage of a set of tests or inputs, measured with one run each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Concurrency {
-    /// The runs that were measured.
+    /// The number of runs that were measured.
     pub measured: u32,
-    /// The tests or inputs that are missing here, because they were not measured or their run was stopped.
+    /// The number of tests or inputs that the coverage omits, because they were not measured or their run was stopped.
     pub stopped: u32,
-    /// The accesses whose addresses were not kept.
+    /// The number of accesses whose addresses were not recorded.
     pub dropped: u64,
-    /// What is known about the functions.
+    /// The concurrency coverage of the program's functions.
     pub functions: functions::Functions,
-    /// The lines that they reached.
+    /// The source lines that the measured runs reached, with their counts.
     pub reached: Files,
-    /// All lines of each program, with no runs counted. The tests of one program share theirs.
+    /// For each program, all its lines that can be covered, with counts of zero. The tests of one program share one entry.
     pub programs: Vec<Arc<Files>>,
 }
 
@@ -63,7 +63,7 @@ fn add(sum: &mut Files, more: &Files) {
 }
 
 impl Concurrency {
-    /// That of one test or input which was not measured.
+    /// The coverage of a single test or input that was not measured.
     pub fn unmeasured() -> Concurrency {
         Concurrency {
             stopped: 1,
@@ -85,14 +85,14 @@ impl Concurrency {
         }
     }
 
-    /// All lines, reached or not.
+    /// The coverage of all lines by file, including the lines that no run reached.
     pub fn files(&self) -> Files {
         let mut files = self.reached.clone();
         self.programs.iter().for_each(|program| add(&mut files, program));
         files
     }
 
-    /// As an LCOV tracefile. A line's count is `concurrent`, and that of its one branch is `contended`.
+    /// Formats the coverage as an LCOV tracefile. A line's count is `concurrent`, and the count of its one branch is `contended`.
     pub fn lcov(&self) -> String {
         let mut out = String::new();
         // LCOV has no escapes.

@@ -1,4 +1,4 @@
-//! The default list of a scan: the confident warnings, and the words for what makes them so.
+//! The default list of a static scan, which has only the confident warnings, and the texts that say why a warning is confident or not.
 
 use crate::document::Report;
 use crate::finding::Finding;
@@ -6,29 +6,29 @@ use crate::notice::Notice;
 use crate::words::count;
 use std::collections::HashSet;
 
-/// What speaks for a warning of a scan.
+/// The evidence that a warning of a static scan is a real race.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Support {
-    /// A hunt proved a race between its lines.
+    /// A hunt proved a race between the warning's two lines.
     Proven,
-    /// An annotation names this lock.
+    /// An annotation declares that this lock guards the data, and one access holds no lock.
     Declared(String),
-    /// So many of so many source lines hold this lock.
+    /// Other accesses hold a lock: its name, the number of source lines that hold it, and the number of all lines that access the data.
     Outlier(String, usize, usize),
-    /// The same, of the lines that write.
+    /// Other writes hold a lock: its name, the number of writing source lines that hold it, and the number of all writing lines.
     WritesHold(String, usize, usize),
-    /// A volatile or polled variable.
+    /// The variable is volatile, or one thread polls it, while another thread writes it.
     Polled,
-    /// Threads that run the same code.
+    /// Several threads run the same write at the same time.
     SeveralWriters,
-    /// Threads that do not wait for each other.
+    /// The two threads run at the same time and do not wait for each other.
     Unordered,
-    /// A signal handler's write.
+    /// A signal handler writes a variable that is neither atomic nor volatile.
     SignalHandler,
 }
 
 impl Support {
-    /// The first of a confident warning's reasons.
+    /// The sentence for this evidence, which is printed first among a confident warning's reasons.
     pub fn text(&self) -> String {
         match self {
             Support::Proven => "a hunt proved a race between these lines".into(),
@@ -43,31 +43,31 @@ impl Support {
     }
 }
 
-/// Why the best pair on a variable or field is not confident.
+/// Why the best pair of accesses to a variable or field is not a confident warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Objection {
-    /// Nothing speaks for it.
+    /// No locking rule is broken, and the threads may use different objects.
     NoEvidence,
-    /// Its call chains are doubtful.
+    /// The call chain to an access is doubtful, or the race is marked as intended.
     Route,
-    /// One side is a signal handler.
+    /// One of the two accesses is in a signal handler.
     SignalHandler,
-    /// The threads may be alternatives.
+    /// The two threads may never run at the same time.
     Threads,
-    /// Some locks are unknown.
+    /// Both accesses may hold a lock that the analysis cannot match.
     Locks,
-    /// One side is set-up or clean-up.
+    /// One access is initialisation, or comes after a join.
     Phase,
     /// The object may have one owner at a time.
     Ownership,
-    /// Synchronisation without a common lock may order it.
+    /// Synchronisation without a common lock, such as a queue or condition variable, may order the accesses.
     HandOff,
-    /// A hunt found it ordered.
+    /// A hunt tested the hand-off between the two lines, and the accesses stayed ordered.
     Tested,
 }
 
 impl Objection {
-    /// The last of a warning's reasons.
+    /// The sentence for this objection, which is printed last among a warning's reasons.
     pub fn text(self) -> String {
         let why = match self {
             Objection::NoEvidence => "no locking rule is broken, and the threads may use different objects",
@@ -86,7 +86,8 @@ impl Objection {
     }
 }
 
-/// The notice of `--with-hunts`: the findings in the store, and what of them matches the program.
+/// The notice of `--with-hunts`: the number of stored findings, and how many proven races, tested hand-offs and indirect calls from them
+/// match the program.
 pub fn hunts_used(findings: usize, proven: usize, ordered: usize, calls: usize) -> Notice {
     Notice::Text(format!(
         "the store has {}; this program matches {}, {} and {}",

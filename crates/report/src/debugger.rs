@@ -1,4 +1,4 @@
-//! Where `replay --gdb` stops, and what it says there.
+//! Where `replay --gdb` stops the program, and what it prints there.
 
 use crate::finding::{Event, Finding, Frame};
 use crate::frame::user_frame;
@@ -8,7 +8,7 @@ use crate::{reading, story, words};
 use deadheat_model::{Evidence, FindingKind};
 use serde::Serialize;
 
-/// What stops the program.
+/// The event at which the debugger stops the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Trigger {
@@ -22,7 +22,7 @@ pub enum Trigger {
     FreedUse,
     /// The program crashes, exits or is stuck.
     End,
-    /// This thread comes to an event of the trace.
+    /// The thread with this number reaches the given position, which is an event of the trace.
     #[serde(untagged)]
     Event(u32, Position),
 }
@@ -30,11 +30,11 @@ pub enum Trigger {
 /// A place at which the debugger can stop.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Stop {
-    /// How it gets there.
+    /// The event that triggers this stop.
     pub trigger: Trigger,
-    /// The number of the event in the trace, if it is one.
+    /// The number of the event in the trace, if the stop is at such an event.
     pub step: Option<u32>,
-    /// What happens there, line by line.
+    /// The lines of text that describe what happens at this stop.
     pub lines: Vec<String>,
     /// The thread to select, if not the one that stopped.
     pub thread: Option<u32>,
@@ -45,9 +45,9 @@ pub struct Stop {
 /// Everything that the debugger's script knows about a finding.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Guide {
-    /// The finding in one line.
+    /// A one-line summary of the finding.
     pub title: Option<String>,
-    /// The decisive stop, the end of the run, and then the events of the trace in order.
+    /// The stop at which the finding's cause is visible, then the end of the run, and then the events of the trace in order.
     pub stops: Vec<Stop>,
     dependency_directories: &'static [&'static str],
     checkouts_in_usr: &'static [&'static str],
@@ -113,7 +113,7 @@ impl Guide {
     }
 }
 
-/// Where the finding's cause is visible, unless that is the end of the run.
+/// The stop at which the finding's cause is visible. `None` if that is the end of the run.
 fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
     if let [first, second] = &finding.accesses[..] {
         let line = match finding.evidence {
@@ -170,7 +170,7 @@ fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
     Some(Stop { frame, ..overtaking })
 }
 
-/// Whether the run ends with threads that never go on.
+/// Whether the finding's run ends with stuck threads: in a deadlock, a lost wake-up or a hang.
 pub fn is_stuck(finding: &Finding) -> bool {
     matches!(
         finding.kind,

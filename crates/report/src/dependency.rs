@@ -1,4 +1,4 @@
-//! The statements of a finding that are inside dependencies. The user's lines then only say which calls those are.
+//! Finds the statements of a finding that are inside dependencies. The user's own lines then only show which calls lead there.
 
 use crate::call::{Call, is_statement};
 use crate::finding::{Event, Finding, Frame, Swap};
@@ -6,19 +6,20 @@ use crate::frame::is_same_place;
 use crate::trace::Effect;
 use crate::{reading, words};
 
-/// A thread is preempted between two steps of one call.
+/// A preemption of a thread between two steps of one call into a dependency.
 pub(crate) struct Window<'a> {
-    /// The dependency's statements before and after the preemption.
+    /// The dependency's statement before the preemption. The next field, `after`, is the one after it.
     pub before: &'a Frame,
     pub after: &'a Frame,
-    /// The user's statement.
+    /// The user's statement that calls the dependency.
     pub call: Frame,
-    /// The thread.
+    /// The number of the preempted thread.
     pub thread: u32,
 }
 
 impl<'a> Window<'a> {
-    /// The window between two steps, if they are in one call of a dependency. One inside a lock says nothing about the cause.
+    /// The preemption window between two steps, if both are in one call of a dependency. A window inside a lock or unlock call is left out,
+    /// since it says nothing about the cause.
     fn between(earlier: &'a [Frame], later: &'a [Frame], thread: u32) -> Option<Window<'a>> {
         let (call, earlier_call) = (Call::of(later, false)?, Call::of(earlier, false)?);
         if call.effect.is_some() || !is_same_place(&call.at, &earlier_call.at) {
@@ -34,7 +35,7 @@ impl<'a> Window<'a> {
         })
     }
 
-    /// The function, with its crate and version if those are known.
+    /// The dependency's function in which the thread is preempted, with its crate and version if those are known.
     pub fn function(&self) -> String {
         function(self.after)
     }
@@ -74,7 +75,7 @@ fn is_wrapper(frame: &Frame) -> bool {
         || parts.next().is_some_and(is_primitive) && (own == "drop" || VERBS.iter().any(|verb| own.starts_with(verb)))
 }
 
-/// The innermost statement of a dependency in which a thread does something itself.
+/// The innermost statement of a dependency in this stack, not counting wrappers of atomics, locks, cells and pointers.
 pub(crate) fn statement(stack: &[Frame]) -> Option<&Frame> {
     let frames = inside(stack);
     let own = frames
@@ -84,7 +85,8 @@ pub(crate) fn statement(stack: &[Frame]) -> Option<&Frame> {
     frames[..own].last().copied()
 }
 
-/// The same, if that is in a crate. Safe Rust cannot make a crate race, so the race is the crate's fault.
+/// The stack's innermost statement in a dependency, if that dependency is a crate. Safe Rust cannot make a crate race, so the race is the
+/// crate's fault.
 pub(crate) fn statement_in_crate(stack: &[Frame]) -> Option<&Frame> {
     statement(stack).filter(|frame| reading::dependency(frame).is_some())
 }
@@ -102,7 +104,7 @@ impl Finding {
         self.story.as_ref()?.swap.as_ref().filter(|_| self.accesses.is_empty())
     }
 
-    /// The window that decides this failure, if it is inside a dependency.
+    /// The preemption window that decides this failure, if it is inside a call of a dependency.
     pub(crate) fn window_in_dependency(&self) -> Option<Window<'_>> {
         let swap = self.failure_swap()?;
         Window::between(
@@ -112,13 +114,13 @@ impl Finding {
         )
     }
 
-    /// The window of the thread that comes in between, if that is preempted inside a dependency too.
+    /// The preemption window of the thread that runs during the decisive preemption, if that thread is preempted inside a dependency too.
     pub(crate) fn other_window_in_dependency(&self) -> Option<Window<'_>> {
         let [before, after] = self.failure_swap()?.first_preempted.as_ref()?;
         Window::between(before, after, self.decisive_events()?[0].thread)
     }
 
-    /// The statements of the two decisive steps in dependencies, the later one first.
+    /// For each of the two steps whose order decides the failure, its statement in a dependency, if any. The later step comes first.
     pub(crate) fn steps_in_dependency(&self) -> [Option<(&Frame, &Event)>; 2] {
         let (Some(swap), Some([first, second])) = (self.failure_swap(), self.decisive_events()) else {
             return [None, None];

@@ -25,8 +25,9 @@ impl Finding {
         Some([event(swap.first)?, event(swap.second)?])
     }
 
-    /// The event that opens the window of a preemption, the one that observes it, and the one that comes too late. None unless
-    /// all are in the user's code, and the first and the last are different statements.
+    /// The three events around a decisive preemption: the thread's step before it, the other thread's step that observes the state in
+    /// between, and the step that comes too late. `None` unless all are in the user's code, and the first and the last are different
+    /// statements.
     pub(crate) fn window_events(&self) -> Option<[&Event; 3]> {
         let window = self.story.as_ref()?.swap.as_ref()?.window.as_ref()?;
         let events = [&window.opens, &window.observes, self.decisive_events()?[1]];
@@ -116,12 +117,12 @@ impl Finding {
         threads
     }
 
-    /// The threads that have missed a wake-up, if runs have told them from those that have a reason to wait.
+    /// The threads that have missed a wake-up, if runs have distinguished them from the threads that have a reason to wait.
     pub(crate) fn ready_threads(&self) -> Option<&[u32]> {
         self.story.as_ref()?.ready.as_deref()
     }
 
-    /// The wait of a lost wake-up that began first, and a signal on its object that did not end it.
+    /// For a lost wake-up, the blocked wait that began first, and a signal on the same object that did not end that wait.
     pub(crate) fn missed_signal(&self) -> Option<(&Event, &Event)> {
         let events = self.events();
         let last_wait = |waiting: &&Waiting| {

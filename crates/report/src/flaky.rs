@@ -7,7 +7,7 @@ use crate::words::{self, count};
 use deadheat_model::Harm;
 use std::fmt::{self, Write};
 
-/// What was varied.
+/// The condition that was varied between the runs of a flaky test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Factor {
     /// Nothing: the default schedule, with the usual random numbers and time.
@@ -18,72 +18,72 @@ pub enum Factor {
     Stall,
     /// The random numbers that the program reads.
     Randomness,
-    /// The time of day at its start.
+    /// The time of day at which the program starts.
     Time,
     /// The schedule, the random numbers and the time at once.
     Several,
 }
 
-/// How a failure is repeated.
+/// How the user can reproduce a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replay {
-    /// By the id of a stored finding.
+    /// Replay the stored finding with this id.
     Finding(String),
-    /// By this command.
+    /// Run this command.
     Command(String),
 }
 
 /// A failure that a run has shown.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
-    /// What it depends on.
+    /// The varied condition that the failure depends on.
     pub factor: Factor,
-    /// Whether a second run has repeated it.
+    /// Whether a second run has reproduced the failure.
     pub is_repeated: bool,
     /// How the run fails.
     pub harm: Harm,
-    /// What the test printed about that.
+    /// The lines that the test printed about the failure.
     pub output: Vec<String>,
     /// Whether the run's output matches the user's pattern; none without a pattern.
     pub matches: Option<bool>,
-    /// See [`Replay`].
+    /// How the user can reproduce the failure.
     pub replay: Replay,
 }
 
 /// The runs in which one factor was varied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Experiment {
-    /// See [`Factor`].
+    /// The condition that was varied in these runs.
     pub factor: Factor,
-    /// How many there were.
+    /// The number of runs.
     pub runs: u64,
-    /// The budget or an interrupt has ended it.
+    /// The budget or an interrupt ended the experiment early.
     pub was_cut: bool,
 }
 
-/// The runs without deadheat's scheduler.
+/// The results of the native runs, which run without deadheat's scheduler.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Native {
-    /// How many there were.
+    /// The number of native runs.
     pub runs: u32,
-    /// Those that failed.
+    /// The number of native runs that failed.
     pub failures: u32,
-    /// Those of them whose output matches the user's pattern; none without a pattern.
+    /// The number of failed native runs whose output matches the user's pattern; `None` without a pattern.
     pub matching: Option<u32>,
 }
 
-/// See the module.
+/// The result of `deadheat flaky` for one test: how often it fails natively, and which conditions its failures depend on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Flakiness {
     /// The test's name.
     pub test: String,
-    /// See [`Native`].
+    /// The results of the runs without deadheat's scheduler.
     pub native: Native,
-    /// In the order in which they are listed.
+    /// The runs made for each varied condition, in the order in which the report lists them.
     pub experiments: Vec<Experiment>,
-    /// The different failures.
+    /// The distinct failures that the experiments showed.
     pub failures: Vec<Failure>,
-    /// The hunt has seen a failure that it could not prove. Its notices have the run.
+    /// The hunt has seen a failure that it could not prove. The hunt's notices describe that run.
     pub has_unproven_failure: bool,
 }
 
@@ -112,7 +112,7 @@ impl Factor {
 }
 
 impl Flakiness {
-    /// The failures that may be the user's, and that have repeated or not.
+    /// The failures that the user's pattern does not rule out, and that were reproduced or not, as `is_repeated` selects.
     fn wanted(&self, is_repeated: bool) -> impl Iterator<Item = &Failure> {
         let is_wanted = move |failure: &&Failure| failure.matches != Some(false) && failure.is_repeated == is_repeated;
         self.failures.iter().filter(is_wanted)
@@ -122,7 +122,8 @@ impl Flakiness {
         self.has_unproven_failure || self.wanted(false).next().is_some()
     }
 
-    /// The exit status: [`exit::FOUND`] if such a failure was reproduced, and [`exit::FAILED`] if one was only seen.
+    /// The exit status: [`exit::FOUND`] if a failure that the user's pattern does not rule out was reproduced, and [`exit::FAILED`] if one
+    /// was only seen.
     pub fn status(&self) -> u8 {
         let fails_natively = self.native.matching.unwrap_or(self.native.failures) > 0;
         match self.wanted(true).next() {
@@ -132,7 +133,7 @@ impl Flakiness {
         }
     }
 
-    /// The report. `store` has the options that `replay` needs to find the store, with a trailing space.
+    /// Formats the report as text. `store` has the options that `replay` needs to find the store, with a trailing space.
     pub fn text(&self, store: &str) -> String {
         let mut out = String::new();
         let _ = self.write(&mut out, store);

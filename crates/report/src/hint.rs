@@ -1,4 +1,4 @@
-//! What to try, where a finding's evidence points at it.
+//! Suggests a fix for a finding, where its evidence points at one.
 //!
 //! Advice is an edit whose whole effect the finding covers: it was enforced in runs that passed, or it follows from the finding, as for a
 //! lock cycle or a misuse. An edit that depends on what the program is meant to do, such as who owns a block or why a lock is held, is not
@@ -25,14 +25,14 @@ pub struct Hint {
 enum Basis {
     /// Runs passed in which the change was enforced.
     Tested,
-    /// It follows from the finding.
+    /// The advice follows from the finding, but was not tested.
     Implied,
-    /// It is no advice.
+    /// The hint only states what was observed, and gives no advice.
     Observed,
 }
 
 impl Hint {
-    /// The word before it.
+    /// The label printed before the hint: `cause:` for an observation, and `help:` for advice.
     pub fn label(&self) -> &'static str {
         if self.basis == Basis::Observed {
             "cause:"

@@ -104,7 +104,8 @@ impl Finding {
         stacks.into()
     }
 
-    /// Where an atomicity violation resumes, in the innermost function that contains both steps that should be one.
+    /// Where the preempted thread of an atomicity violation resumes, in the innermost function that contains both steps that should be
+    /// atomic.
     pub(crate) fn atomicity_gap(&self) -> Option<&Frame> {
         let swap = self.story.as_ref()?.swap.as_ref();
         let swap = swap.filter(|_| self.kind == FindingKind::AtomicityViolation)?;

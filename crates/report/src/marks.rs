@@ -11,13 +11,13 @@ use crate::weak::Operation;
 use crate::{dependency, freed_block, words};
 use deadheat_model::{AccessKind, FindingKind, HarmKind};
 
-/// A statement and what happens there.
+/// A source statement to highlight, with a label that says what happens there.
 pub(crate) struct Mark {
     pub frame: Frame,
     pub label: String,
-    /// The thread that is there, if it is known.
+    /// The thread that executes the statement, if it is known.
     pub thread: Option<u32>,
-    /// Whether the lines around it are shown too.
+    /// Whether the source lines around the statement are shown too.
     pub with_context: bool,
 }
 
@@ -42,7 +42,7 @@ pub fn record_sources(finding: &mut Finding, sources: &mut Sources) {
     }
 }
 
-/// All marks of a finding.
+/// The statements to highlight for a finding. The one that most likely has to change comes first.
 pub(crate) fn of(finding: &Finding) -> Vec<Mark> {
     let mut marks = Marks::default();
     // Without a change of orderings, the accesses of a race say more than its stale reads.
@@ -112,7 +112,7 @@ impl Marks {
         self.push(frame, thread.into(), label, true);
     }
 
-    /// A mark that is less likely to be the fault.
+    /// Adds a mark for a statement that is less likely to be at fault. Its surrounding lines are shown only if it is the first mark.
     fn aside(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
         self.push(frame, thread.into(), label, self.0.is_empty());
     }
@@ -174,14 +174,14 @@ impl Marks {
             .for_each(|access| self.access_in(dependency::statement_in_crate(&access.stack), access));
     }
 
-    /// A C or C++ library need not be thread-safe, so its lines follow the user's.
+    /// Marks the racing statements inside a library. They follow the user's lines, since a C or C++ library need not be thread-safe.
     fn library_accesses(&mut self, accesses: &[Access]) {
         for access in accesses.iter().filter(|access| access.stack.iter().any(is_statement)) {
             self.access_in(dependency::statement(&access.stack), access);
         }
     }
 
-    /// The failure inside a dependency, and the statement of each of the two decisive threads there.
+    /// Marks the failure inside a dependency, and the statement there of each of the two threads whose order decides the outcome.
     fn dependency(&mut self, finding: &Finding) {
         if let Some((frame, thread)) = failure_in_dependency(finding) {
             self.add(Some(&frame), thread, "the library fails here".into());
@@ -340,7 +340,7 @@ impl Marks {
         }
     }
 
-    /// The signal that a waiting thread missed. If it went to another waiter, it is the fault.
+    /// Marks the signal that a waiting thread missed. If the signal woke another waiter, it is at fault, and its mark comes first.
     fn signal(&mut self, finding: &Finding) {
         let Some((wait, signal)) = finding.missed_signal() else {
             return;
@@ -384,7 +384,7 @@ impl Marks {
         }
     }
 
-    /// The two steps whose order decides the outcome, unless the other marks explain the finding.
+    /// Marks the two steps whose order decides the outcome, unless the other marks explain the finding.
     fn decisive_steps(&mut self, finding: &Finding) {
         let is_explained = finding.kind == FindingKind::Deadlock
             || finding.missed_signal().is_some()
@@ -442,7 +442,7 @@ fn is_decided_in_dependency(finding: &Finding) -> bool {
         || is_lost && finding.swapped_stacks().iter().any(is_librarys)
 }
 
-/// Where the first panic was. Only its message says that, since a panic unwinds before the program ends.
+/// The source location of the first panic. Only its message gives that, since a panic unwinds before the program ends.
 pub(crate) fn first_panic(finding: &Finding) -> Option<Frame> {
     let harm = finding.harm.as_ref().filter(|harm| harm.kind == HarmKind::Panic)?;
     let earlier = finding.output.iter().find_map(|line| line.split_once(" panicked at "));
@@ -471,7 +471,7 @@ fn python_exception(finding: &Finding) -> Option<Frame> {
     frames.rev().find(Frame::of_user)
 }
 
-/// A place that the program has printed.
+/// Builds a frame for a source location that the program has printed.
 fn printed_place(finding: &Finding, file: &str, line: u32, column: u32) -> Frame {
     let threads = finding.story.iter().flat_map(|story| &story.threads);
     let known = threads

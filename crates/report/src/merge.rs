@@ -1,4 +1,4 @@
-//! The statistics of several hunts as one.
+//! Merges the statistics of several hunts.
 
 use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;

@@ -14,12 +14,12 @@ const DEFAULT_ARGUMENTS: [&str; 8] = [
     "std::hash::random::RandomState",
 ];
 
-/// The C++ operators that can be mistaken for brackets, each before those that it starts with.
+/// The C++ operators that can be mistaken for brackets. Each comes before any that is a prefix of it.
 const OPERATORS: [&str; 6] = ["()", "<=>", "<<=", "<<", "<=", "<"];
 
 /// How deeply a `requires` clause may be nested in names and template arguments.
 const MAX_OPEN_LISTS: usize = 4;
-/// The places at which such a clause is tried to end.
+/// The maximum number of positions that are tried as the end of a `requires` clause in a mangled name.
 const MAX_CLAUSE_ENDS: usize = 32;
 
 /// A function's qualified name, without return type, parameters and template arguments.
@@ -99,7 +99,7 @@ fn operator(part: &str) -> Option<(&str, String)> {
     Some((before, format!("operator{symbol}")))
 }
 
-/// The parts between the separators that are outside all brackets.
+/// Splits `text` at each `separator` that is outside all brackets.
 fn split<'a>(text: &'a str, separator: &str) -> Vec<&'a str> {
     let (mut parts, mut start) = (Vec::new(), 0);
     for (at, _) in unbracketed(text) {
@@ -194,7 +194,7 @@ pub(crate) fn serialize<S: serde::Serializer>(name: &str, serializer: S) -> Resu
     serializer.serialize_str(&demangled(name))
 }
 
-/// The same for a name that may be missing.
+/// Writes an optional function name into JSON, demangled.
 pub(crate) fn serialize_optional<S: serde::Serializer>(
     name: &Option<String>,
     serializer: S,

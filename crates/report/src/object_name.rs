@@ -8,7 +8,7 @@ use std::fmt;
 pub enum Name {
     /// A variable of the source.
     Variable(String),
-    /// Memory without a name.
+    /// Memory without a name: its address, and its heap block if that is known.
     Address(u64, Option<Block>),
     /// The number that stands for an address within one finding.
     Alias(usize),
@@ -19,11 +19,11 @@ pub enum Name {
 /// The heap block around an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// Where the address is in it.
+    /// The offset of the address in the block.
     pub offset: u64,
-    /// Its size in bytes.
+    /// The block's size in bytes.
     pub size: u64,
-    /// The place of its allocation. Only the first mention in a finding has it.
+    /// The source location of the block's allocation. Only the first mention of the block in a finding has it.
     pub allocated_at: Option<String>,
 }
 
@@ -32,18 +32,18 @@ pub struct Block {
 pub enum Wanted {
     /// A lock, or an object that others signal.
     Object {
-        /// As in [`crate::thread::Lock::kind`].
+        /// The kind of the object, such as `mutex`, as in [`crate::thread::Lock::kind`].
         kind: String,
-        /// Its name.
+        /// The name of the object that the thread waits for.
         name: Name,
-        /// The label of a thread that waits to write, and goes first.
+        /// The label of another thread that waits to write, and gets the lock first.
         behind: Option<String>,
     },
-    /// The end of this thread.
+    /// The thread waits for the end of the thread with this number.
     Join(u32),
-    /// Another value in this memory.
+    /// The thread waits for the value in this memory to change.
     Change(Name),
-    /// Anything else.
+    /// The thread waits for something else, which the text describes.
     Text(String),
 }
 
@@ -51,7 +51,7 @@ json_as_text!(Name, |text| Name::from(text.as_str()));
 json_as_text!(Wanted, |text| Wanted::from(text.as_str()));
 
 impl Name {
-    /// The variable with its members, if it is one.
+    /// The variable's name with its members, if this names a variable.
     pub fn variable(&self) -> Option<&str> {
         match self {
             Name::Variable(path) => Some(path),
@@ -59,7 +59,7 @@ impl Name {
         }
     }
 
-    /// Whether both name one object.
+    /// Whether both names refer to the same object.
     pub fn is_same(&self, other: &Name) -> bool {
         match (self, other) {
             (Name::Address(own, _), Name::Address(other, _)) => own == other,
@@ -94,7 +94,7 @@ impl Block {
 }
 
 impl Wanted {
-    /// The name of the object or memory.
+    /// The name of the object or memory that the thread waits for.
     pub fn name(&self) -> Option<&Name> {
         match self {
             Wanted::Object { name, .. } | Wanted::Change(name) => Some(name),
@@ -102,7 +102,7 @@ impl Wanted {
         }
     }
 
-    /// The kind of the object; empty if it is none.
+    /// The kind of the object that the thread waits for, such as `mutex`; empty if it does not wait for an object.
     pub fn kind(&self) -> &str {
         match self {
             Wanted::Object { kind, .. } => kind,

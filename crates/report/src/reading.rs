@@ -5,7 +5,7 @@ pub use crate::text::{printable, printable_lines};
 use serde_json::Value;
 use std::path::Path;
 
-/// The finding with all its texts printable.
+/// A copy of the finding in which the control characters of all strings are escaped.
 pub fn sanitised(finding: &Finding) -> Finding {
     fn sanitise(value: &mut Value) {
         match value {
@@ -41,7 +41,7 @@ pub(crate) fn dependency(frame: &Frame) -> Option<String> {
     checkout.or(fetched).or(after("/subprojects/", 0)).map(String::from)
 }
 
-/// A frame's place, with a crate or a system header named by itself instead of by its directory on this machine.
+/// A frame's source location. A file of a registry crate is named from the crate's directory on, without the path on this machine.
 pub fn place(frame: &Frame) -> String {
     let place = frame.place();
     let path = frame.path();

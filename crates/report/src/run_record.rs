@@ -1,4 +1,4 @@
-//! The evidence that "complete" and "clean" rest on.
+//! The evidence that is required to call a hunt complete or a test clean.
 //!
 //! Other crates cannot make a [`Complete`] that is true, or a passing [`TestStatus`](crate::test_result::TestStatus), except
 //! from a [`RunRecord`]. So code that forgets to supply one gets an incomplete result.
@@ -19,12 +19,12 @@ pub struct RunRecord {
     pub has_same_libraries: bool,
     /// Whatever judges the test's output would have accepted that of every passing run.
     pub has_checked_output: bool,
-    /// Its search has ended because its share of the price was spent.
+    /// The search ended because its share of the default budget was spent.
     pub has_had_share: bool,
 }
 
 impl RunRecord {
-    /// Adds what this record lacks for a complete result.
+    /// Adds to `remaining` a reason for each fact that this record lacks for a complete result.
     pub(crate) fn add_gaps(self, remaining: &mut Vec<Remaining>) {
         // Another reason, such as an interrupt, says why no run has ended.
         let is_explained = !self.has_ended && !remaining.is_empty();
@@ -52,17 +52,17 @@ impl Complete {
         Complete(Some(is_complete))
     }
 
-    /// Whether it is. Without any verdict, it is not.
+    /// Whether the hunt is complete. False if no verdict has been given.
     pub fn get(self) -> bool {
         self.0 == Some(true)
     }
 
-    /// Whether nothing has given a verdict yet.
+    /// Whether no verdict on completeness has been given yet.
     pub(crate) fn is_open(self) -> bool {
         self.0.is_none()
     }
 
-    /// The verdict of two parts together.
+    /// Combines the verdicts of two hunts: the sum is incomplete if either is. A hunt without a verdict is ignored.
     pub(crate) fn and(self, other: Complete) -> Complete {
         Complete(self.0.into_iter().chain(other.0).min())
     }

@@ -1,4 +1,4 @@
-//! Decides which entries have one cause. Entries are joined only on evidence; in doubt they stay apart.
+//! Decides which report entries have the same cause. Entries are joined only on evidence; in doubt they stay apart.
 //!
 //! Races are joined if they blame the same statement, if one function lacks the lock that their other sides hold, if one
 //! function publishes an object to another, or if one function makes a multi-step update of an object. A race
@@ -40,12 +40,12 @@ impl Side {
     }
 }
 
-/// The evidence of a race in which only one side holds a lock.
+/// The evidence of a race in which only one access holds a lock.
 struct MissingLock {
     locks: Vec<LockName>,
-    /// The blamed function and its callers.
+    /// The function that is blamed for the missing lock, followed by its callers.
     functions: Vec<Function>,
-    /// The function of the side that holds the lock.
+    /// The function of the access that holds the lock.
     holder: Function,
 }
 
@@ -62,7 +62,7 @@ struct Race<'a> {
     sides: [Side; 2],
     blamed: Vec<(Frame, &'a Site)>,
     missing: Option<MissingLock>,
-    /// The variable and its members; empty on the heap.
+    /// The name of the racing variable, followed by its members; empty for heap memory.
     path: Vec<&'a str>,
     allocation: Option<&'a Frame>,
 }
@@ -98,7 +98,8 @@ impl<'a> Race<'a> {
         })
     }
 
-    /// Whether it is the race of a channel. Races in a library share their fingerprint with those of other callers.
+    /// Whether this race is the one on `channel`, the memory through which another race's data is passed. The line is compared too, since
+    /// races in a library share their fingerprint with those of other callers.
     fn is(&self, channel: &Channel) -> bool {
         let is_there = |place| self.sides.iter().any(|side| is_same_line(&side.frames[0], place));
         channel
@@ -119,7 +120,7 @@ impl<'a> Race<'a> {
         }
     }
 
-    /// Whether both blame one statement. `helpers` are the statements that were seen with several variables.
+    /// Whether both races blame the same statement. `helpers` are the statements that were seen with several variables.
     fn blames_same_statement(&self, other: &Race<'_>, helpers: &BTreeSet<&str>) -> bool {
         let has_other_member = matches!((self.path.last(), other.path.last()), (Some(a), Some(b)) if a != b);
         // A macro or a structure copy touches several members of one variable, in different pairs.
@@ -138,8 +139,8 @@ impl<'a> Race<'a> {
         self.missing.is_none() && there.all(|side| side.only_reads)
     }
 
-    /// Whether the other race is in or below the function that this one blames, and lacks the same lock. `holders` are the
-    /// functions that were seen with a lock: two gaps in one of them are two bugs.
+    /// Whether the other race is in the function that this one blames, or in a callee of it, and lacks the same lock. `holders` are the
+    /// functions that were seen holding a lock: two unlocked accesses in one of them are two bugs.
     fn lacks_same_lock(&self, other: &Race<'_>, holders: &BTreeSet<&Function>) -> bool {
         let (Some(own), Some(others)) = (&self.missing, &other.missing) else {
             return false;
@@ -151,8 +152,8 @@ impl<'a> Race<'a> {
             && (!self.has_other_root(other) || is_same_function && own.holder == others.holder)
     }
 
-    /// Whether both blame one statement for a missing lock. A helper that is called from different places and lacks
-    /// different locks there is no evidence.
+    /// Whether both races blame the same statement for a missing lock. A helper function that is called from different places, and lacks
+    /// different locks there, is no evidence of a common cause.
     fn lacks_lock_at_same_statement(&self, other: &Race<'_>, helpers: &BTreeSet<&str>) -> bool {
         let fits = |(own, others): (&MissingLock, &MissingLock)| {
             own.may_be_same_lock(others) || own.functions.iter().take(2).eq(others.functions.iter().take(2))
@@ -161,7 +162,7 @@ impl<'a> Race<'a> {
             && self.blames_same_statement(other, helpers)
     }
 
-    /// Whether both race with one statement that ends the lifetime of the same object.
+    /// Whether both races involve the same statement that frees the same object.
     fn ends_same_lifetime(&self, other: &Race<'_>) -> bool {
         matches!((self.end_of_lifetime(), other.end_of_lifetime()), (Some(a), Some(b)) if is_same_place(a, b))
             && self.has_same_object(other)
@@ -187,7 +188,7 @@ impl<'a> Race<'a> {
             && self.blamed.iter().any(|(place, _)| is_published(place))
     }
 
-    /// Whether neither side holds a lock, and one runs the statement that the other race blames for a missing lock.
+    /// Whether this race has no access that alone holds a lock, and runs the statement that the race `guarded` blames for a missing lock.
     fn involves(&self, guarded: &Race<'_>) -> bool {
         let frames = || self.sides.iter().flat_map(|side| &side.frames);
         let runs = |(place, site): &(Frame, &Site)| {
@@ -200,7 +201,8 @@ impl<'a> Race<'a> {
         self.missing.is_none() && guarded.missing.is_some() && guarded.blamed.iter().any(runs)
     }
 
-    /// Whether both sides are in the function that the other race blames for a missing lock, on its object.
+    /// Whether both accesses of this race are in the function that the race `guarded` blames for a missing lock, and not on another
+    /// variable.
     fn is_inside(&self, guarded: &Race<'_>, holders: &BTreeSet<&Function>) -> bool {
         let blamed = guarded.missing.as_ref().and_then(|missing| missing.functions.first());
         blamed.is_some_and(|blamed| self.function() == Some(blamed) && !holders.contains(blamed))
@@ -208,13 +210,13 @@ impl<'a> Race<'a> {
             && !self.has_other_root(guarded)
     }
 
-    /// The function, if both sides are in the same.
+    /// The function that contains both accesses, if they are in the same one.
     fn function(&self) -> Option<&Function> {
         let [a, b] = &self.sides;
         (a.function == b.function).then_some(&a.function)
     }
 
-    /// The writing and the reading function, if they differ.
+    /// The writing and the reading function of a write-read race, if they differ and no missing lock is blamed.
     fn publication(&self) -> Option<(&Function, &Function)> {
         let reader = self.sides.iter().position(|side| side.only_reads)?;
         let pair = (&self.sides[1 - reader].function, &self.sides[reader].function);
@@ -225,7 +227,8 @@ impl<'a> Race<'a> {
         self.publication().is_some() && self.publication() == other.publication() && self.has_same_object(other)
     }
 
-    /// Whether this race is between two lines of one function, and the other is in that function and on the same structure.
+    /// Whether both races are steps of one update: this one is between two lines of a function, and the other is in that function and on
+    /// the same structure.
     fn is_step_of_update(&self, other: &Race<'_>) -> bool {
         let is_structure = |race: &Race<'_>| race.path.len() != 1;
         self.function().is_some()
@@ -248,7 +251,7 @@ impl<'a> Race<'a> {
             })
     }
 
-    /// Whether the failure would be prevented by a stronger ordering of the atomic operation that is this race's channel.
+    /// Whether a stronger memory ordering would prevent the failure, at the atomic operation through which this race's data is passed.
     fn shares_weak_ordering(&self, failure: &Finding) -> bool {
         let Some(channel) = self.finding.channel.as_ref().filter(|channel| channel.race.is_none()) else {
             return false;
@@ -284,7 +287,8 @@ impl<'a> Race<'a> {
             && users.any(|user| block.used.stack.iter().any(|frame| is_same_line(frame, user)))
     }
 
-    /// The statements of a library are in most scenarios, so one of them is no evidence for a violation.
+    /// Whether this race explains a generated test's violation: both have the same scenario, or both racing statements decide the failure.
+    /// One statement is no evidence, since a library's statements occur in most scenarios.
     fn explains_violation(&self, failure: &Finding, scenario: &Scenario) -> bool {
         let own = self.finding.scenario.as_ref();
         let swapped = failure.swapped_stacks();
@@ -387,8 +391,8 @@ fn is_same_violation(a: &Finding, b: &Finding) -> bool {
         && (is_same(&own.first_stack, &other.first_stack) || is_same(&own.previous_stack, &other.previous_stack))
 }
 
-/// Whether two entries with wrong results are different bugs, even if they blame the same results: only one is merely not
-/// atomic, or they need a preemption in different functions.
+/// Whether two entries with wrong results are different bugs, even if they blame the same results: only one of them is the milder kind that
+/// merely lacks atomicity, or they need a preemption in different functions.
 fn are_other_violations(a: &Finding, b: &Finding) -> bool {
     let [Some((is_minor, place)), Some((is_other_minor, other_place))] = [a, b].map(|entry| {
         let scenario = entry
@@ -406,7 +410,7 @@ fn are_other_violations(a: &Finding, b: &Finding) -> bool {
     is_minor != is_other_minor || place.zip(other_place).is_some_and(|(a, b)| a != b)
 }
 
-/// Disjoint sets of entries. Two anchored sets cannot be joined.
+/// A union-find structure over report entries. Two sets that are both marked as anchored cannot be joined.
 struct Sets {
     parent: Vec<usize>,
     is_anchored: Vec<bool>,
@@ -445,7 +449,8 @@ impl Sets {
     }
 }
 
-/// For each entry the index of one entry of its group. The result does not depend on the order of the entries.
+/// Groups the entries by cause. Returns, for each entry, the index of its group's representative. The grouping does not depend on the order
+/// of the entries.
 pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
     let mut sets = Sets {
         parent: (0..entries.len()).collect(),

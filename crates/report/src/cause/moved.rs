@@ -1,12 +1,12 @@
-//! Recognises a failure that another version has attributed to other statements.
+//! Recognises a failure that another version of deadheat has attributed to other statements.
 
 use crate::finding::Finding;
 use crate::frame::user_frame;
 use deadheat_model::HarmKind;
 use std::collections::BTreeSet;
 
-/// Whether two entries that end alike under one command are one bug: they say the same, or one's trace passes through a function
-/// in which the other is decided.
+/// Whether two failures that end in the same way under one command are one bug. Their messages must be equal. If a message is missing, the
+/// trace of one must pass through a function in which the other's outcome is decided.
 pub(super) fn is_same_failure(a: &Finding, b: &Finding) -> bool {
     match (message(a), message(b)) {
         (Some(a), Some(b)) => a == b,
@@ -14,7 +14,7 @@ pub(super) fn is_same_failure(a: &Finding, b: &Finding) -> bool {
     }
 }
 
-/// What the program said about its failure, without the numbers that edits and schedules change.
+/// The message that the program printed about its failure, without the numbers that edits and schedules change.
 fn message(finding: &Finding) -> Option<String> {
     let harm = finding.harm.as_ref()?;
     let text = match (harm.kind, &finding.output[..]) {

@@ -10,11 +10,13 @@ use crate::source::Sources;
 use crate::text::hash;
 use std::collections::BTreeSet;
 
-/// Raise it when the same failure may be attributed to other statements than before.
+/// The version of the rules that attribute a failure to statements. Raise it when the same failure may be attributed to other statements
+/// than before.
 const REVISION: u32 = 2;
 
 impl Site {
-    /// The site of a statement that touches the variable with this path, which is called `name` unless the text names it.
+    /// Creates the site of a statement that accesses the variable with this member path. `name` is stored as the variable's name, unless
+    /// the statement's text already mentions a part of the path.
     fn new(frame: &Frame, path: &[&str], name: Option<&str>, sources: &mut Sources) -> Site {
         let statement = Statement::at(frame, sources);
         let is_named = path.iter().any(|part| statement.mentions(part));
@@ -38,7 +40,7 @@ impl Site {
 }
 
 impl Origin {
-    /// The origin of an entry that this [`command`] showed. Reads the sources.
+    /// Computes the origin (stable names of the blamed statements) of a finding that this [`command`] showed. Reads the source files.
     pub fn of(finding: &Finding, command: Option<&str>, sources: &mut Sources) -> Origin {
         let mut origin = match finding.accesses.is_empty() {
             true => Origin::of_failure(finding, command.unwrap_or_default(), sources),
@@ -148,7 +150,7 @@ impl Origin {
     }
 }
 
-/// The statement that both decides a failure and fails, as an unlocked `push_back` does.
+/// The single statement that both decides a failure and fails itself, as an unlocked `push_back` does.
 fn sole_statement(failure: &Finding) -> Option<&Frame> {
     let end = user_frame(&failure.ended_at.as_ref()?.stack)?;
     let swapped = failure.swapped_stacks();
@@ -181,7 +183,7 @@ pub fn command(program: &str, arguments: &[String], stdin: &[u8]) -> String {
     hash(words.chain(arguments.iter().map(|argument| portable(argument))))
 }
 
-/// If exactly one access of a race holds a lock: the other access, and that one.
+/// If exactly one access of a race holds a lock, returns the unlocked access and the locked one.
 pub(super) fn unlocked_and_locked(race: &Finding) -> Option<(&Access, &Access)> {
     match &race.accesses[..] {
         [a, b] if a.locks.is_empty() && !b.locks.is_empty() => Some((a, b)),
@@ -190,7 +192,7 @@ pub(super) fn unlocked_and_locked(race: &Finding) -> Option<(&Access, &Access)> 
     }
 }
 
-/// The statements that a race blames. If one side holds a lock it is the other side, outside of the helpers that both call.
+/// The statements that a race blames. If only one access holds a lock, the other is blamed, outside of the helpers that both call.
 pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
     let Some((unlocked, locked)) = unlocked_and_locked(race) else {
         let innermost = |access| Some((access, Access::user_frames(access).into_iter().next()?));
@@ -206,7 +208,7 @@ pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
     frame.map(|frame| (unlocked, frame.clone())).into_iter().collect()
 }
 
-/// The variable and its members, without indices and without the members of libstdc++.
+/// The name of an object's variable followed by its members, without array indices and without libstdc++'s internal members.
 pub(super) fn variable_path(object: &Object) -> Vec<&str> {
     let is_variable = !matches!(object.kind.as_str(), "descriptor" | "mapping");
     members(object.name.as_deref().filter(|_| is_variable).unwrap_or_default())
@@ -221,11 +223,11 @@ fn members(name: &str) -> Vec<&str> {
 /// A name for a lock that is the same in every run.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum LockName {
-    /// The last member of a variable.
+    /// The lock is in a variable, and this is the last member of its name.
     Member(String),
-    /// The offset in a heap block, and the size of that block.
+    /// The lock is in a heap block: its offset in the block, and the block's size.
     InBlock(u64, u64),
-    /// An address that is in no variable, and whose block the run did not record.
+    /// The lock's address is in no variable, and the run did not record its heap block.
     Unknown,
 }
 

@@ -9,9 +9,9 @@ use crate::text::hash;
 
 /// A statement of the user's code.
 pub(super) struct Statement {
-    /// Its stable name.
+    /// A hash that identifies the statement, and stays the same when the code around it is edited.
     pub key: String,
-    /// Its text without comments; empty if the source is not available.
+    /// The statement's source text without comments; empty if the source is not available.
     text: String,
 }
 
@@ -27,13 +27,14 @@ impl Statement {
         Statement { key, text }
     }
 
-    /// Whether the text has this identifier.
+    /// Whether the statement's text contains this identifier.
     pub fn mentions(&self, name: &str) -> bool {
         has_word(&self.text, name)
     }
 }
 
-/// The statement at a column, and the position there: the offset in it, and how many equal ones precede it in the function.
+/// Returns the text of the statement at a column, and a position string: the column's offset in the statement, and the number of identical
+/// statements before it in the function.
 fn in_source(line: &str, above: &[String], column: u32, function: &str) -> (String, String) {
     const SEPARATORS: [char; 3] = [';', '{', '}'];
     let split = line.floor_char_boundary(column.saturating_sub(1) as usize);
@@ -80,7 +81,7 @@ fn has_word(text: &str, word: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// The name of the statement at the `@` of a source.
+    /// The text and position that identify the statement marked with `@` in `source`.
     fn name(source: &str) -> (String, String) {
         let mut lines: Vec<String> = source.lines().map(String::from).collect();
         let line = lines.iter().position(|line| line.contains('@')).unwrap();

@@ -28,7 +28,7 @@ fn is_for_lock(waiting: &Waiting) -> bool {
     waiting.holder.is_some() && !words::is_join(waiting)
 }
 
-/// The holder of an async lock may be stuck for any reason, so no order of locks follows.
+/// The hint for a task that awaits an async lock. It gives no advice on lock order, since the holder may be stuck for any reason.
 fn task(finding: &Finding) -> Option<Hint> {
     let task = finding.tasks.iter().find(|task| task.awaits_lock())?;
     let at = task.await_point()?.place();
@@ -41,7 +41,7 @@ fn task(finding: &Finding) -> Option<Hint> {
     }))
 }
 
-/// A thread waits for a lock that it holds. Either of the two uses may be the wrong one.
+/// The hint for a thread that waits for a lock that it already holds. It gives no advice, since either lock call may be the wrong one.
 fn relock(finding: &Finding) -> Option<Hint> {
     finding.blocked_threads().into_iter().find_map(|waiting| {
         let is_wanted = |name| waiting.wants.name().is_some_and(|wanted| wanted.is_same(name));
@@ -63,7 +63,7 @@ fn relock(finding: &Finding) -> Option<Hint> {
     })
 }
 
-/// A thread waits for something other than a lock, and keeps a lock from another thread.
+/// The hint for a thread that waits for something other than a lock, while it holds a lock that another thread needs.
 fn wait_under_lock(finding: &Finding) -> Option<Hint> {
     finding
         .threads
@@ -125,7 +125,7 @@ fn cycle(finding: &Finding) -> Option<Hint> {
     })
 }
 
-/// Whether the function that waits has called itself, mostly through a callback. No order of locks can be chosen there.
+/// Whether the waiting function has called itself, usually through a callback. No lock order can be chosen in that case.
 fn is_reentered(waiting: &Waiting) -> bool {
     let Some(at) = statement(waiting) else { return false };
     let function = names::function(&at.function);
@@ -133,7 +133,7 @@ fn is_reentered(waiting: &Waiting) -> bool {
     waiting.stack.iter().filter(is_same).count() > 1
 }
 
-/// One thread waits for a lock whose holder is not known.
+/// The hint for a deadlock in which a single thread waits for a lock whose holder is not known.
 fn library_lock(finding: &Finding) -> Option<Hint> {
     let [only] = finding.blocked_threads()[..] else {
         return None;

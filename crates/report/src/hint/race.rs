@@ -18,7 +18,7 @@ fn is_in_crate(access: &Access) -> bool {
     dependency::statement_in_crate(&access.stack).is_some()
 }
 
-/// The remedy of a race.
+/// The general hint for a data race: a suggested fix, or an observation about its cause.
 pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Hint {
     if let [Some(frame), Some(_)] = [first, second].map(|access| dependency::statement_in_crate(&access.stack)) {
         let function = dependency::function(frame);
@@ -106,7 +106,8 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     untested(text + &further.unwrap_or_default())
 }
 
-/// The accesses of further entries that pass the test and need a change too. Data that only passes through a race needs none.
+/// Lists the source locations of further racing accesses in `others` that satisfy `test` and need a change too. Data that is only passed on
+/// through another race needs none.
 fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> Option<String> {
     const MAX_PLACES: usize = 3;
     let line = |access: &Access| {
@@ -134,7 +135,8 @@ fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) ->
     }
 }
 
-/// The remedy of a race whose accesses never meet, because the second waits for an atomic that does not order them.
+/// The hint for a race whose accesses are never simultaneous, because the second waits for an atomic whose memory ordering is too weak to
+/// order them.
 pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
     let at = |stack| {
         weak::statement(stack)
@@ -158,8 +160,8 @@ pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
     })
 }
 
-/// The places of a read and a later write of one variable in one function. No entry may have another access, so that one mutex
-/// across the two is enough.
+/// The source locations of a read and a later write of one variable in one function. `None` if an entry has any other access to the
+/// variable, since one mutex across the two would then not be enough.
 fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let entries = others
         .iter()
@@ -185,7 +187,7 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     of_kind(AccessKind::Read).find_map(|read| of_kind(AccessKind::Write).find_map(|write| update(read, write)))
 }
 
-/// Whether the failing run has a step of another thread between one thread's steps at these places.
+/// Whether the failing run has a step of another thread between one thread's steps at the locations `read` and `write`.
 fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
     let is_at = |event: &Event, place: &str| event.stack.iter().chain(&event.at).any(|frame| frame.place() == place);
     let events = finding.events();
@@ -201,7 +203,8 @@ fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
     events.iter().enumerate().any(is_split)
 }
 
-/// A race with the end or the start of an object's life. Which thread should wait, or own the object, is a matter of design.
+/// The hint for a race with the end or the start of an object's lifetime. It gives no advice: which thread should wait, or own the object,
+/// is a matter of design.
 fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
     let pairs = [(first, second), (second, first)];
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
@@ -230,7 +233,7 @@ fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
     Some(observed(text))
 }
 
-/// What the locks at the accesses of a race say. A lock is recommended only if runs have passed with it.
+/// The hint that follows from the locks held at the accesses of a race. A lock is recommended only if runs have passed with it.
 pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
     if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
         return None;
@@ -253,7 +256,7 @@ fn holds(access: &Access, lock: &Lock) -> bool {
     access.locks.iter().any(|held| held.name.is_same(&lock.name))
 }
 
-/// The remedy of one entry of a finding.
+/// The hint for the locking fix that was tested for `entry`, one of the entries of the finding `main`.
 fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
     let LockRemedy {
         thread,
@@ -313,8 +316,9 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
     )))
 }
 
-/// The function that keeps the lock from the stack `taken` to the access, if it is in the file of that access. Otherwise the callers
-/// of that file decide how long it is held, as for a transaction, and a further use of it may block for that long.
+/// The function that holds the lock from its acquisition (the stack `taken`) until the access, if it is in the same file as the access.
+/// Otherwise callers outside that file decide how long the lock is held, as for a transaction, and a further use of the lock may block for
+/// that long.
 fn local_keeper<'a>(holding: &Access, taken: &'a [Frame]) -> Option<&'a Frame> {
     let frames = holding.user_frames();
     let mut locking = taken.iter().filter(|frame| is_statement(frame));

@@ -89,7 +89,7 @@ impl View<'_> {
         self.main.verdict == Verdict::Real && orders.len() > 1 && orders.iter().all(|order| order.fails)
     }
 
-    /// What each `#1` on the card stands for.
+    /// The lines that explain each short object name, such as `#1`, on the finding's card.
     fn legend(&self) -> Vec<String> {
         let steps = self.main.events().iter().map(|event| &*event.does);
         let texts: Vec<&str> = self.parties.all().map(|party| &*party.does).chain(steps).collect();

@@ -8,9 +8,9 @@ use askama::filters::HtmlSafe;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// The most gaps of one file that are listed.
+/// The maximum number of uncovered lines that are listed for one file.
 const MAX_GAPS: usize = 50;
-/// The most characters of a source line.
+/// The maximum number of characters that are shown of a source line.
 const MAX_COLUMNS: usize = 200;
 
 #[derive(Template)]
@@ -24,10 +24,10 @@ impl HtmlSafe for Concurrency<'_> {}
 
 struct File {
     name: String,
-    /// Covered and all: of its lines, and of those that lock or use an atomic.
+    /// The number of covered lines and of all lines. The next field, `objects`, counts the same for lines that lock or use an atomic.
     lines: (usize, usize),
     objects: (usize, usize),
-    /// The number, what is missing, and the source of its first lines that lack something.
+    /// The file's first lines that lack coverage, each with its line number, what is missing, and its source text.
     gaps: Vec<(u32, &'static str, String)>,
     all_gaps: usize,
 }

@@ -12,12 +12,12 @@ use std::ops::Range;
 const CONTEXT: u32 = 2;
 /// Marks at most this many lines apart share an excerpt.
 const CLOSE: u32 = 8;
-/// Bytes of a line that are shown.
+/// The maximum number of bytes that are shown of a source line.
 const MAX_LINE: usize = 300;
 
 pub struct Mark {
     pub frame: Frame,
-    /// The thread whose colour it has.
+    /// The thread in whose colour the mark is drawn.
     pub colour: Option<Badge>,
     pub label: String,
 }
@@ -25,10 +25,10 @@ pub struct Mark {
 #[derive(Template)]
 #[template(path = "excerpt.html")]
 pub struct Excerpt {
-    /// The place of the first mark.
+    /// The source location of the excerpt's first mark.
     frame: Frame,
     lines: Vec<Line>,
-    /// What stands in a line without text.
+    /// The reason that is shown in place of a line whose source text is missing.
     missing: Missing,
 }
 
@@ -36,13 +36,13 @@ impl HtmlSafe for Excerpt {}
 
 struct Line {
     number: u32,
-    /// Plain and highlighted text in turns. Empty if the source is missing.
+    /// The line's text, split into alternating plain and highlighted pieces. Empty if the source is missing.
     pieces: Vec<String>,
     marks: Vec<Mark>,
 }
 
 impl Excerpt {
-    /// Excerpts come in the order of their first marks.
+    /// Groups nearby marks into source excerpts, which are returned in the order of their first marks.
     pub fn all(marks: Vec<Mark>, hashes: &SourceHashes, sources: &mut Sources) -> Vec<Excerpt> {
         let mut marks: Vec<(usize, Mark)> = marks.into_iter().enumerate().collect();
         marks.sort_by_cached_key(|(_, mark)| (mark.frame.path(), mark.frame.line));
@@ -68,7 +68,7 @@ impl Excerpt {
             .collect()
     }
 
-    /// `marks` are in one file, in order, and at least one.
+    /// Creates the excerpt around `marks`, which must be non-empty, in one file, and sorted by line.
     fn new(mut marks: Vec<Mark>, hashes: &SourceHashes, sources: &mut Sources) -> Excerpt {
         let frame = marks[0].frame.clone();
         let last = marks[marks.len() - 1].frame.line.saturating_add(CONTEXT);
@@ -97,7 +97,7 @@ impl Mark {
 }
 
 impl Line {
-    /// A line that several threads are at has none of their colours.
+    /// The CSS class of the line. A line that is marked for several threads gets none of their colours.
     fn class(&self) -> String {
         let classes = Vec::from_iter(self.marks.iter().map(Mark::class));
         match &classes[..] {

@@ -6,14 +6,14 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A longer menu is of no use, as when each test is its own group.
+/// The maximum number of options in a filter menu. A longer menu, as when each test is its own group, is useless and is left out.
 const MAX_OPTIONS: usize = 100;
 
 #[derive(Template, Default)]
 #[template(path = "filters.html")]
 pub struct Filters {
     menus: Vec<Menu>,
-    /// The classes of each item.
+    /// The CSS classes of each item in the list.
     items: Vec<Vec<String>>,
 }
 
@@ -38,7 +38,7 @@ impl Filters {
         }
     }
 
-    /// Adds a menu from the values of each item, unless it could not tell any items apart.
+    /// Adds a filter menu from the values of each item, unless it would be too long or could not distinguish any items.
     pub fn by<V: IntoIterator<Item = String>>(
         mut self,
         label: &'static str,

@@ -4,15 +4,15 @@ use super::Badge;
 use crate::finding::{Access, Event, Finding, Frame, Order, Swap};
 use crate::{story, words};
 
-/// Steps shown before and after each of the two that decide.
+/// The number of steps shown before and after each of the two steps whose order decides the outcome.
 const CONTEXT: usize = 2;
 
 pub struct Side {
     pub title: &'static str,
     pub class: &'static str,
-    /// None stands for steps that are left out.
+    /// The steps in this order. `None` stands for steps that are left out.
     pub steps: Vec<Option<Step>>,
-    /// The raced-for value before and after both accesses.
+    /// The value of the racing variable before both accesses. The next field, `after`, is its value after them.
     pub before: Option<String>,
     pub after: Option<String>,
     pub outcome: String,
@@ -53,7 +53,7 @@ impl Side {
         }
     }
 
-    /// The first order is that of the run which shows the finding.
+    /// Builds the column for one order of a race's accesses. The order with `index` 0 is that of the run which shows the finding.
     fn of_race(finding: &Finding, index: usize, order: &Order) -> Option<Side> {
         let first = finding.accesses.iter().find(|access| access.role == order.first)?;
         let second = finding.accesses.iter().find(|access| access.role != order.first)?;

@@ -20,11 +20,11 @@ pub struct Party<'a> {
 
 impl HtmlSafe for Party<'_> {}
 
-/// The parties of a finding.
+/// The actions of threads that take part in a finding, each with its stack.
 pub struct Parties<'a> {
     /// The accesses and waits that make the bug.
     pub main: Vec<Party<'a>>,
-    /// Other waits, and where threads and memory come from.
+    /// Other waits and steps, and the places where threads were created and memory was allocated.
     pub further: Vec<Party<'a>>,
 }
 

@@ -1,9 +1,9 @@
-//! A selection as a page: the growth curve, what each input adds, and the functions that detection covers.
+//! An input selection as an HTML page: the growth curve, what each input adds, and the functions that detection covers.
 
 use crate::selection::{FunctionName, SelectedInput, SelectionReport};
 use askama::Template;
 
-/// The curve's area in the units of the drawing, whose axes are in the template.
+/// The left edge of the curve's area, in the drawing's units. The next constants give the rest of the area; the axes are in the template.
 const LEFT: f64 = 64.0;
 const TOP: f64 = 10.0;
 const WIDTH: f64 = 640.0;
@@ -15,11 +15,11 @@ const MAX_DOTS: usize = 100;
 #[template(path = "selection.html")]
 struct Page<'a> {
     report: &'a SelectionReport,
-    /// Pairs of the first 0, 1, 2, … inputs.
+    /// The number of concurrent function pairs that the first 0, 1, 2, … inputs cover together.
     growth: Vec<u64>,
 }
 
-/// The page.
+/// Renders an input selection as an HTML page.
 pub fn text(report: &SelectionReport) -> String {
     let growth = std::iter::once(0).chain(report.growth.iter().copied()).collect();
     super::render(&Page { report, growth })
@@ -47,7 +47,7 @@ impl Page<'_> {
         dots.filter(|_| self.report.growth.len() <= MAX_DOTS).collect()
     }
 
-    /// The lists that open on request, by title.
+    /// The page's collapsible lists, each as a title and its items.
     fn lists(&self) -> Vec<(String, Vec<String>)> {
         let report = self.report;
         let mut lists: Vec<(String, Vec<String>)> = Vec::new();
@@ -80,7 +80,7 @@ fn located(function: &FunctionName) -> String {
 }
 
 impl SelectionReport {
-    /// The selection as a page.
+    /// Renders this input selection as an HTML page.
     pub fn html(&self) -> String {
         text(self)
     }

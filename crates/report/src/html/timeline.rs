@@ -34,7 +34,7 @@ struct Lane {
 }
 
 struct Step {
-    /// Remarks on what is left out before it.
+    /// Remarks on the events that are left out before this step.
     gaps: Vec<String>,
     number: u32,
     lane: usize,
@@ -42,10 +42,10 @@ struct Step {
     does: String,
     at: Option<Frame>,
     decides: bool,
-    /// Whether `replay --gdb` can go to it.
+    /// Whether `replay --gdb` can stop at this step.
     has_position: bool,
     excerpt: Option<Excerpt>,
-    /// Its locks, which unfold to its stack; empty in the findings of earlier releases.
+    /// The HTML for the locks held at this step, which unfolds to show its stack. Empty for findings that earlier releases stored.
     context: String,
 }
 

@@ -7,29 +7,29 @@ use std::fmt;
 /// A notice about a generated test.
 #[derive(Clone, Debug, PartialEq)]
 pub enum GeneratedNotice {
-    /// Its description cannot be read.
+    /// The test's description cannot be read, because the test uses another version of `deadheat-api`.
     OtherVersion,
     /// Scenarios were skipped because they fail without concurrency.
     SerialFailure {
-        /// How many.
+        /// The number of skipped scenarios.
         count: u32,
-        /// The first of them.
+        /// The first skipped scenario.
         scenario: String,
-        /// How that fails.
+        /// How the first skipped scenario fails.
         failure: String,
     },
-    /// The same for scenarios that make a call while they hold a guard, which a structure need not allow.
+    /// Scenarios were skipped because a call fails without concurrency while its thread holds a guard, which a structure need not allow.
     FailureBesideGuard {
-        /// How many.
+        /// The number of skipped scenarios.
         count: u32,
-        /// The first of them.
+        /// The first skipped scenario.
         scenario: String,
-        /// How that fails.
+        /// How the first skipped scenario fails.
         failure: String,
     },
-    /// A further constructor panics.
+    /// An additional constructor was left out because it panics.
     FailingConstructor {
-        /// Its name.
+        /// The constructor's name.
         name: String,
         /// The message of the panic.
         message: String,
@@ -42,14 +42,14 @@ pub enum GeneratedNotice {
     NeverReturned(Vec<String>),
     /// An operation blocks in serial runs of some states, holds up another, and was never woken.
     NeverWoken {
-        /// The operation.
+        /// The operation that blocked and was never woken.
         operation: String,
-        /// The one that blocked after it.
+        /// The operation that blocked behind the first one.
         behind: String,
-        /// A scenario that shows it.
+        /// A scenario in which both operations block.
         scenario: String,
     },
-    /// No two threads can use its handles.
+    /// The test has no scenario with two threads, because no two threads can use its handles.
     NoScenario,
 }
 

@@ -4,97 +4,97 @@ use super::Notice;
 use crate::words::count;
 use std::fmt;
 
-/// Stored inputs that a notice names.
+/// The maximum number of stored inputs that a notice names.
 const MAX_IDS: usize = 12;
 
 /// A notice about a list of inputs or an exploration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InputsNotice {
-    /// What a selection chose.
+    /// The result of an input selection.
     Selected {
-        /// Concurrent function pairs.
+        /// The number of pairs of functions that run concurrently.
         pairs: usize,
-        /// Inputs that were chosen.
+        /// The number of inputs that were chosen.
         chosen: usize,
-        /// Inputs of the list.
+        /// The number of inputs in the list.
         listed: usize,
-        /// Functions that detection looks into, summed over the inputs.
+        /// The number of functions that race detection covers, summed over the inputs.
         functions_chosen: u64,
-        /// Functions that ran, summed over the inputs.
+        /// The number of functions that ran, summed over the inputs.
         functions: u64,
     },
     /// A selection skipped some inputs.
     OthersSkipped,
-    /// The inputs that the selection left out were hunted after all.
+    /// The inputs that the selection left out were tested after all.
     OthersAdded,
     /// The hunts with some inputs could not start.
     Failed {
-        /// Their names in the store.
+        /// The names of the failed inputs in the store.
         inputs: Vec<String>,
         /// The error's message.
         error: String,
     },
     /// The summary of an exploration.
     Explored {
-        /// Inputs that ran.
+        /// The number of inputs that ran.
         inputs: u64,
-        /// Distinct paths.
+        /// The number of distinct execution paths.
         paths: u64,
-        /// Branch edges that were taken.
+        /// The number of branch edges that were taken.
         taken: usize,
-        /// Branch edges of the program.
+        /// The number of branch edges in the program.
         edges: usize,
-        /// Taken edges whose condition depends on input.
+        /// The number of taken branch edges whose condition depends on input.
         by_input: usize,
-        /// Flips that no input takes.
+        /// The number of branch flips that no input can achieve.
         infeasible: u64,
-        /// Queries that the solver gave up.
+        /// The number of queries that the solver gave up on.
         undecided: u64,
-        /// Flips that were not tried yet.
+        /// The number of branch flips that have not been tried yet.
         pending: usize,
-        /// Whether those only repeat flips that brought nothing.
+        /// Whether the pending branch flips only repeat flips that found nothing new.
         only_repeats: bool,
     },
-    /// The limit on the growth of inputs was raised.
+    /// The limit on how much an input may grow was raised.
     Grew {
-        /// Bytes at first.
+        /// The number of bytes by which an input could grow at first.
         from: u32,
-        /// Bytes now.
+        /// The number of bytes by which an input may grow now.
         to: u32,
     },
-    /// Raising that limit failed with this error.
+    /// Raising the limit on the growth of inputs failed with this error.
     GrowthFailed(String),
     /// Inputs were made by mutation.
     Mutated {
-        /// How many.
+        /// The number of inputs that were made by mutation.
         made: u64,
-        /// Those that showed something new.
+        /// The number of mutated inputs that showed something new.
         kept: u64,
     },
     /// Paths were pruned.
     Pruned {
-        /// Branch flips that were skipped.
+        /// The number of branch flips that were skipped.
         flips: u64,
-        /// Their paths.
+        /// The number of paths whose branch flips were skipped.
         paths: u64,
-        /// Solver queries that pruning took.
+        /// The number of solver queries that pruning took.
         queries: u64,
-        /// Whether races behind them may be missed.
+        /// Whether races behind the skipped branch flips may be missed.
         lossy: bool,
-        /// Pruned paths that were resumed.
+        /// The number of pruned paths that were resumed.
         resumed: u64,
-        /// Runs with too many accesses to take part.
+        /// The number of runs that made too many accesses to take part in pruning.
         too_large: u64,
     },
-    /// Paths that were not pruned, by reason.
+    /// The numbers of paths that were not pruned, by reason.
     NotPruned {
-        /// No other path reaches one of their branches in the same way.
+        /// The number of paths kept because no other path reaches one of their branches in the same way.
         no_match: u64,
-        /// Pruning is unsafe there: input became concrete, uninstrumented code ran, or a candidate follows.
+        /// The number of paths kept because pruning is unsafe: input became concrete, uninstrumented code ran, or a race candidate follows.
         untracked: u64,
-        /// Their memory differs.
+        /// The number of paths kept because their memory differs from that of the similar path.
         state: u64,
-        /// An unsatisfiable core does not apply to them.
+        /// The number of paths kept because an unsatisfiable core of the similar path does not apply to them.
         core: u64,
     },
     /// The exploration lost precision or coverage this many times.
@@ -104,9 +104,9 @@ pub enum InputsNotice {
     Blocked(Vec<(String, u64)>),
     /// An earlier exploration was continued.
     Resumed {
-        /// Its inputs.
+        /// The number of inputs of the earlier exploration.
         inputs: u64,
-        /// Those that ran again.
+        /// The number of earlier inputs that had to run again.
         rerun: usize,
     },
     /// The exploration is too large for the store.
@@ -117,11 +117,11 @@ pub enum InputsNotice {
     FindingNotStored(String),
     /// These inputs took new branch edges and are stored.
     Stored(Vec<String>),
-    /// More inputs had new candidates than one session hunts.
+    /// More inputs had new race candidates than one session tests.
     TooManyToHunt {
-        /// How many had.
+        /// The number of inputs that had new race candidates or ran new code with threads.
         inputs: usize,
-        /// The limit.
+        /// The maximum number of such inputs that one session tests.
         limit: usize,
     },
     /// `explore` found candidates, which it does not prove.
@@ -135,19 +135,19 @@ pub enum InputsNotice {
 pub enum Loss {
     /// A run left the path that its input was made for.
     Diverged,
-    /// A flip exceeded the limit of its branch edge or path.
+    /// A branch flip was skipped at the limit on flips for its branch edge or path.
     FlipLimit,
-    /// A symbolic address or length was fixed.
+    /// A symbolic address or length was fixed to its concrete value.
     Pinned,
-    /// An operation is not modelled.
+    /// A value became concrete in an operation that is not modelled.
     Concretised,
     /// Input went to code without bitcode.
     ForeignCall,
     /// Uninstrumented code changed a symbolic value.
     Stale,
-    /// The trace was full.
+    /// An expression or constraint did not fit into the trace.
     TraceFull,
-    /// A run read a file that cannot be input.
+    /// A run read a file that the exploration cannot vary.
     FixedFile,
     /// An expression disagreed with the concrete value.
     WrongExpression,
@@ -168,13 +168,13 @@ pub enum Loss {
 /// The static warnings at which an exploration was aimed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AimedWarnings {
-    /// Reached by the given input.
+    /// The number of warnings that the user's own input reached.
     pub by_given: usize,
-    /// Reached by other inputs.
+    /// The number of warnings that only other inputs reached.
     pub by_others: usize,
-    /// File and line of those that no input reached.
+    /// The file and line of each warning that no input reached.
     pub unreached: Vec<(String, u32)>,
-    /// Warnings beyond the limit, which are tried with the given input.
+    /// The number of warnings beyond the limit, which are tried with the user's own input.
     pub beyond_limit: usize,
 }
 
@@ -185,7 +185,7 @@ impl From<InputsNotice> for Notice {
 }
 
 impl InputsNotice {
-    /// Whether it only counts what an internal limit cut, so that the user can do nothing about it.
+    /// Whether the notice only counts what an internal limit left out, so that the user can do nothing about it.
     pub(super) fn is_counter(&self) -> bool {
         use Loss::*;
         matches!(

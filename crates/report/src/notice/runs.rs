@@ -1,33 +1,33 @@
-//! Notices about single runs that showed something, and did not become findings.
+//! Notices about single runs that behaved suspiciously, but did not become findings.
 
 use crate::finding::{Frame, Waiting};
 use crate::words::failure;
 use deadheat_model::Harm;
 use std::fmt;
 
-/// Such a run.
+/// A run that behaved suspiciously but did not become a finding, with what is needed to replay it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OddRun {
-    /// What it showed.
+    /// The suspicious behaviour of the run.
     pub oddity: Oddity,
-    /// Its replay token.
+    /// The token with which `deadheat replay` repeats the run.
     pub token: String,
     /// The program's command line.
     pub command: String,
 }
 
-/// What a run showed.
+/// The suspicious behaviour of a run that did not become a finding.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Oddity {
     /// A failure that did not repeat, or could not be attributed to the schedule, with its stack.
     UnprovenFailure(Harm, Vec<Frame>),
-    /// It did not end, although the baseline runs do. Its threads were last seen here.
+    /// The run did not end, although runs under the default schedule do. The list says where its threads were last seen.
     Endless(Vec<Waiting>),
-    /// The kernel or another process killed it, and also its repetition.
+    /// The kernel or another process killed the run, and also its repetition.
     Killed,
-    /// A failure beside those of the findings.
+    /// The run failed in another way than the reported findings do.
     FurtherFailure(Harm),
-    /// It passed, and differs from the baseline run in this way.
+    /// The run passed, but differs from the run under the default schedule in the way that the text describes.
     Output(String),
 }
 

@@ -13,9 +13,9 @@ const MAX_NAMED: usize = 5;
 pub enum SanitizerNotice {
     /// The program exempts functions from race detection.
     Exempt {
-        /// Their number. An inline function counts once for each source file.
+        /// The number of exempt functions. An inline function counts once for each source file.
         functions: u64,
-        /// The source files in which they were compiled.
+        /// The source files in which the exempt functions were compiled.
         sources: BTreeSet<String>,
     },
 }

@@ -5,7 +5,7 @@ use crate::words::count;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What shards split.
+/// The kind of work that is divided among shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Work {
@@ -33,22 +33,22 @@ impl Work {
 /// A notice about shards.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ShardNotice {
-    /// The report is that of one shard.
+    /// The report covers only one shard.
     Part {
-        /// Its number, and the number of shards.
+        /// The shard's number, and the total number of shards.
         shard: (u32, u32),
-        /// What is split.
+        /// The kind of work that is divided among the shards.
         work: Work,
-        /// The number of its units, and of all.
+        /// The number of work units, such as tests, in this shard and in all shards together.
         units: (usize, usize),
-        /// Its store.
+        /// The path of the shard's store.
         store: String,
     },
     /// The store of `--shard-times` does not exist.
     NoTimes(String),
     /// Shards without a usable result.
     Missing {
-        /// Their numbers, ascending.
+        /// The numbers of the missing shards, ascending.
         shards: Vec<u32>,
         /// The number of all shards.
         count: u32,
@@ -59,18 +59,18 @@ pub enum ShardNotice {
     Unfinished(String),
     /// A store or a record cannot be read.
     Damaged {
-        /// Which.
+        /// The path of the damaged store or record.
         path: String,
-        /// The error.
+        /// The error that occurred when reading the store or record.
         why: String,
     },
     /// The run of the finding with this id was in a damaged store.
     NoRun(String),
     /// A shard ended with an error.
     Failed {
-        /// Its number.
+        /// The number of the failed shard.
         index: u32,
-        /// The message.
+        /// The shard's error message.
         error: String,
     },
     /// A program was scanned in this many slices.
@@ -79,16 +79,16 @@ pub enum ShardNotice {
     NoEntry(String),
 }
 
-/// How the jobs of two stores differ.
+/// Why the shards in two stores do not belong to the same job.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Mismatch {
-    /// They split different things.
+    /// The two stores divide different kinds of work.
     Work(Work, Work),
-    /// They have different versions of this file.
+    /// The two stores come from different builds of this file.
     Build(String),
-    /// They have different numbers of shards.
+    /// The two stores come from splits into different numbers of shards.
     Count(u32, u32),
-    /// They have different units, or assign them differently.
+    /// The two stores have different work units, or assign them to shards differently.
     Split(Work),
 }
 
@@ -99,7 +99,7 @@ impl From<ShardNotice> for Notice {
 }
 
 impl Notice {
-    /// The notice, as one that applies to these shards only.
+    /// Prefixes the notice with the numbers of the shards to which it applies.
     pub fn of_shards(self, shards: Vec<u32>) -> Notice {
         match self {
             Notice::Counter(text) => Notice::Counter(format!("{}: {text}", numbers(&shards))),
@@ -108,7 +108,7 @@ impl Notice {
     }
 }
 
-/// `shard 2` or `shards 2, 5-9`.
+/// Formats shard numbers, as in `shard 2` or `shards 2, 5-9`.
 fn numbers(shards: &[u32]) -> String {
     let range = |range: &[u32]| match range {
         [first, .., last] => format!("{first}-{last}"),

@@ -6,7 +6,7 @@ use std::fmt;
 /// A notice about the tests of a suite and their harness.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SuiteNotice {
-    /// cargo's runner, with this command, may do more than the hunts can keep.
+    /// Cargo is configured with this runner command. The tests get its environment, directory and arguments, but do not run inside it.
     CargoRunner(String),
 }
 
