@@ -51,7 +51,7 @@ pub struct Task {
     pub shares_work: bool,
     /// Whether this hunt searches in full, skipping only what earlier inputs proved.
     pub searches_in_full: bool,
-    /// The program may fail with this input, so the hunt needs no passing run to be complete. Sets [`crate::options::Options::may_fail`].
+    /// The input was generated, so the program may reject it in every run. Sets [`crate::options::Options::may_fail`].
     pub may_fail: bool,
 }
 

@@ -25,21 +25,21 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The time of a verification, unless the user gives a budget.
+/// The time budget of a verification, unless the user gives one.
 pub const USUAL_BUDGET: Duration = Duration::from_secs(60);
-/// The most that the time of a test's earlier runs adds to the limit of its first run.
+/// The maximum to which a test's earlier duration can raise the time limit of its first run in a verification.
 const MAX_FIRST_RUN: Duration = Duration::from_secs(300);
 
 /// Why a finding could not be verified.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    /// The hunt did not start.
+    /// The hunt in the new build could not start.
     #[error(transparent)]
     Hunt(#[from] HuntError),
-    /// The store failed.
+    /// The store could not be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The build system does not say whether it still has the test.
+    /// The build system's tests cannot be listed, so it is unknown whether the finding's test still exists.
     #[error(transparent)]
     Listing(#[from] DiscoveryError),
     /// The result cannot be stored.
@@ -51,7 +51,7 @@ pub enum VerifyError {
     /// The search was interrupted.
     #[error("interrupted before the search was finished")]
     Interrupted,
-    /// The finding is a run that an oracle rejected.
+    /// The finding is a run that `--check` or `--expect-output` rejected, and that option was neither stored nor given again.
     #[error(
         "{0} is a run that --check or --expect-output rejected, and the store does not have that option; give it to `verify` too"
     )]
@@ -73,7 +73,7 @@ impl VerifyError {
 pub struct Settings {
     /// The findings that are accepted in the new build. They never accept the finding that is verified.
     pub baselines: Vec<Arc<Baseline>>,
-    /// A long test has a price in place of the budget.
+    /// A long test gets the default budget of work that it would have in a suite, instead of the time budget.
     pub has_price: bool,
     /// The configuration file skips the finding's test.
     pub is_skipped: bool,
@@ -158,7 +158,8 @@ pub fn verify(
     recorded(&rounds)
 }
 
-/// The rules that the build system has for the test now, if it came from one, or why it no longer runs the test.
+/// The build system's current pass and fail rules for the finding's test, if it came from one, or the reason why it no longer runs that
+/// test.
 fn listed_rules(target: &Target) -> Result<Result<Option<Harness>, Obstacle>, DiscoveryError> {
     let listing = target.test.as_ref().and_then(|test| test.listing.as_ref());
     let Some((listing, system)) = listing.and_then(|listing| Some((listing, BuildSystem::of(&listing.directory)?)))
@@ -183,7 +184,7 @@ fn new_program(target: &Target, file: Option<&Path>) -> Result<Program, HuntErro
     Ok(program)
 }
 
-/// The time limit of the run under the default schedule, unless the user gives one. A test with a price may take as long as it did.
+/// The time limit of the default-schedule run, unless the user gives one. A test with the default budget may take as long as it did before.
 fn first_limit(target: &Target, options: &Options, settings: &Settings) -> Duration {
     let test = target.test.as_ref().filter(|_| settings.has_price);
     let before = test.and_then(|test| Duration::try_from_secs_f64(test.seconds).ok());
@@ -191,7 +192,7 @@ fn first_limit(target: &Target, options: &Options, settings: &Settings) -> Durat
     budget.max(before.unwrap_or_default().min(MAX_FIRST_RUN))
 }
 
-/// Makes the hunts, and keeps their result for the next hunt and the next verification.
+/// Runs the verification's hunts, and stores their result for the next hunt and the next verification.
 fn recorded(rounds: &Rounds<'_>) -> Result<Verification, VerifyError> {
     let Rounds { target, options, .. } = rounds;
     let input = options.input(rounds.program).map_err(HuntError::from)?;
@@ -223,7 +224,7 @@ fn recorded(rounds: &Rounds<'_>) -> Result<Verification, VerifyError> {
     Ok(result)
 }
 
-/// Makes the hunts. If they do not show the finding, that must not be because its code is no longer executed or checked.
+/// Runs the verification's hunts. If they do not show the finding, checks that its code is still executed and checked.
 fn judged(rounds: &Rounds<'_>) -> Result<Verification, VerifyError> {
     let Rounds { target, comparison, .. } = rounds;
     let Searched {

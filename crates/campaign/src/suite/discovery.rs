@@ -32,7 +32,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// The variable that names a test whose command another test has too.
+/// The environment variable that holds a test's name, set if another test has the same command.
 pub const TEST_NAME: &str = "DEADHEAT_TEST_NAME";
 
 /// Why the tests of a build directory cannot be listed.
@@ -95,19 +95,19 @@ impl BuildSystem {
 /// The tests of a suite.
 #[derive(Debug, Default)]
 pub struct Discovered {
-    /// The tests, with unique names.
+    /// The discovered tests, with unique names.
     pub tests: Vec<Test>,
-    /// What limited the discovery.
+    /// Notices about anything that limited the discovery of tests.
     pub notices: Vec<Notice>,
 }
 
-/// Who made a command.
+/// Where a test command comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     BuildSystem,
     Cargo,
     User,
-    /// A script or a test command.
+    /// The command was recorded when a script or the user's test command started it.
     Recording,
 }
 
@@ -115,7 +115,7 @@ enum Origin {
 #[derive(Debug, Default)]
 pub struct Discovery {
     found: Discovered,
-    /// Each executable is read once.
+    /// The test framework of each executable, or why it cannot be tested. Cached so that each executable is read once.
     executables: HashMap<PathBuf, Result<Option<Framework>, Reason>>,
 }
 
@@ -151,7 +151,7 @@ impl Discovery {
         self.found.tests.push(test);
     }
 
-    /// Adds a command that has run natively as a test, if it has failed with this output.
+    /// Adds a command that has already run natively as a failed test, if its `end` and `output` count as a failure.
     pub fn add_if_failed(&mut self, mut test: Test, end: End, output: String) {
         if let Some(reason) = super::native::failure(&test, end, &output, "") {
             test.recorded = Some(super::recording::Recorded::ScriptFailed(reason, output));
@@ -164,7 +164,7 @@ impl Discovery {
         self.found.notices.push(notice);
     }
 
-    /// The tests, each with a name and a stored input of its own.
+    /// Returns the discovered tests, after giving each a unique name and a distinct input key in the store.
     pub fn finish(mut self) -> Discovered {
         make_names_unique(&mut self.found.tests);
         make_inputs_unique(&mut self.found.tests);
@@ -267,7 +267,7 @@ fn is_query(arguments: &[OsString]) -> bool {
     })
 }
 
-/// The test framework of an executable, or why it cannot be hunted.
+/// The test framework of an executable, or the reason why it cannot be tested, such as missing instrumentation.
 fn examine(program: &Program) -> Result<Option<Framework>, Reason> {
     match program::check(&program.file) {
         Ok(_) => Ok(Framework::of(&program.file)),
@@ -278,7 +278,7 @@ fn examine(program: &Program) -> Result<Option<Framework>, Reason> {
     }
 }
 
-/// A build system's command line in a directory, with this process's environment. It is not yet resolved.
+/// Turns a build system's command line into a program with this process's environment. The executable's path is not resolved yet.
 fn command(words: &[String], directory: PathBuf) -> Program {
     let name = OsString::from(words.first().map_or("", String::as_str));
     Program {

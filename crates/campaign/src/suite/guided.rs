@@ -1,7 +1,8 @@
 //! Detection and hunting over many inputs: under the chosen inputs only, and in their chosen functions only.
 //!
-//! The cheapest input comes first, and a candidate belongs to the first input that predicts it: so what several reach has
-//! its own tries under the cheapest, and shared ones under the others. What is found names its input, and the others that reach it.
+//! The cheapest input comes first, and a candidate belongs to the first input that predicts it. So a candidate that several inputs reach
+//! gets its own directed runs with the cheapest, and shared runs with the others. A finding names its input, and the other inputs that
+//! reach it.
 
 use crate::budget::Budget;
 use crate::options::{HuntError, Options};
@@ -19,13 +20,13 @@ use deadheat_report::selection::SelectionReport;
 use deadheat_report::{Finding, Notice, Stop, Verdict};
 use std::collections::BTreeMap;
 
-/// Measuring may take so many of ten parts of a budget.
+/// The part of the budget, in tenths, that measuring the inputs may take.
 const MEASURING: u32 = 3;
 
 /// How inputs are measured.
 #[derive(Clone, Debug)]
 pub struct Measuring {
-    /// How the program's bitcode is read to leave functions out; none: every function is measured.
+    /// How to read the program's bitcode to find functions that need no measuring. If None, every function is measured.
     pub leaving_out: Option<Reading>,
     /// What the chosen inputs must cover.
     pub granularity: Granularity,
@@ -62,7 +63,8 @@ pub fn select(
     Ok((inputs, selection.chosen, report))
 }
 
-/// The inputs to hunt with, the cheapest first, each with the functions to look into; all of them where an input is in doubt.
+/// The indices of the inputs to test, cheapest first, each with the functions to check. None means all functions, for an input whose
+/// measurement is in doubt.
 fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>>)> {
     let mut all: BTreeMap<_, _> = chosen.into_iter().map(|c| (c.input, Some(c.functions))).collect();
     let in_doubt = (0..inputs.inputs.len()).filter(|input| inputs.inputs[*input].is_in_doubt());
@@ -72,7 +74,7 @@ fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>
     all
 }
 
-/// Inputs that the selection left out are hunted after all only if at most this many inputs remain.
+/// Inputs that the selection left out can be added back, after a bug in the order of calls, only if at most this many inputs remain.
 const MAX_ADDED_INPUTS: usize = 16;
 
 /// The inputs of a list, a directory, a store or a test suite, as a source for a session.
@@ -84,13 +86,14 @@ pub struct Suite {
     /// How many of the chosen inputs were yielded.
     yielded: usize,
     is_selected: bool,
-    /// Whether the remaining inputs are hunted as if there were no selection.
+    /// Whether the remaining inputs are searched in full, as if there were no selection.
     searches_in_full: bool,
     notices: Vec<Notice>,
 }
 
 impl Suite {
-    /// Without `measuring` all inputs of the list are used, with detection in all functions.
+    /// Prepares the inputs of `list`, measuring them and choosing a subset. Without `measuring`, all are used, with detection in all
+    /// functions.
     pub fn open(
         given: &Program,
         list: List,

@@ -12,20 +12,20 @@ use std::time::{Duration, Instant};
 
 /// CTest's default timeout.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1500);
-/// The limit for a program to list its tests.
+/// The time limit for a program to list its tests.
 const LISTING_LIMIT: Duration = Duration::from_secs(60);
-/// Output beyond this size is not read.
+/// The maximum number of bytes that are read from a command's output.
 const MAX_OUTPUT: u64 = 256 << 20;
 const MAX_POLL: Duration = Duration::from_millis(20);
 
 /// A command that has ended or was killed.
 #[derive(Debug)]
 pub struct Finished {
-    /// How it ended.
+    /// How the command ended.
     pub end: End,
-    /// Its standard output.
+    /// The command's standard output.
     pub stdout: String,
-    /// Its standard error.
+    /// The command's standard error.
     pub stderr: String,
 }
 
@@ -103,7 +103,7 @@ pub fn failure(test: &Test, end: End, stdout: &str, stderr: &str) -> Option<Reas
     }
 }
 
-/// A harness's rejection as the reason of a test's result.
+/// Converts the reason why a harness rejected a run into the reason shown in the test's result.
 pub fn reason_of(rejection: &Rejection) -> Reason {
     match rejection {
         Rejection::UnexpectedPass => Reason::UnexpectedPass,

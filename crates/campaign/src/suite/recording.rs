@@ -1,7 +1,7 @@
 //! The real run of a test command, during which each instrumented program records how it was started.
 //!
-//! The programs run natively, so the command sees their real output, effects and speed. They are hunted after it has ended. One
-//! that may be a server or a client runs with detection instead, since its run may not be repeatable.
+//! The programs run natively, so the command sees their real output, effects and speed. They are searched for bugs after the command has
+//! ended. A program that may be a server or a client runs with detection instead, since its run may not be repeatable.
 
 mod family;
 mod invocation;
@@ -33,14 +33,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use watchdog::Watchdog;
 
-/// Scheduling points after which an observed thread lets others run. Its peers wait in real time.
+/// The time slice, in scheduling points, of a thread that runs with detection under the real test command. Its peers wait in real time.
 const OBSERVED_QUANTUM: u32 = 10_000;
 
-/// The directory that the programs of one command write to. It is removed with the last test that needs it.
+/// The temporary directory in which the programs of one test command record how they were started. It is removed with the last test that
+/// needs it.
 #[derive(Debug)]
 pub struct Recording {
     directory: tempfile::TempDir,
-    /// A program whose environment was cleared finds the directory by this descriptor.
+    /// An open descriptor of the directory, through which a program whose environment was cleared finds it.
     descriptor: File,
     _janitor: tied::Janitor,
 }
@@ -48,11 +49,11 @@ pub struct Recording {
 /// What the real run of a command has left for one test.
 #[derive(Clone, Debug)]
 pub enum Recorded {
-    /// Its runs get these files.
+    /// The program can be run again, with the standard input and the files in this snapshot.
     Repeatable(Arc<Snapshot>),
-    /// It had detection during the real run.
+    /// The program ran with race detection during the real run of the command, which left these records.
     Observed(Arc<Recording>, Vec<ObservedRun>),
-    /// It had one thread, and only started other programs or talked to them.
+    /// The program had one thread, and only started other programs or talked to them.
     SingleThreaded,
     /// The test is a script of a build system, which failed with this output.
     ScriptFailed(Reason, String),
@@ -60,31 +61,31 @@ pub enum Recorded {
     CommandFailed(Reason),
 }
 
-/// One process that had detection during the real run.
+/// One process that ran with race detection during the real run of a test command.
 #[derive(Clone, Debug)]
 pub struct ObservedRun {
-    /// Its record file.
+    /// The file with the records that the process wrote.
     pub record: PathBuf,
-    /// The path of its executable at that time.
+    /// The path of the process's executable at the time of the run.
     pub program: PathBuf,
 }
 
-/// How the real run of a command went.
+/// The circumstances and the outcome of a test command's real run, which are needed to turn the programs that it started into tests.
 #[derive(Clone, Copy, Debug)]
 pub struct Context<'a> {
-    /// Its working directory.
+    /// The command's working directory.
     pub directory: &'a Path,
-    /// The directories of the project, apart from that one.
+    /// The directories of the project, apart from the command's working directory.
     pub project: &'a [PathBuf],
     /// The time after which a program that did not end was killed.
     pub limit: Duration,
-    /// Whether it passed, and so has accepted the exit status of each program.
+    /// Whether the command passed, and so has accepted the exit status of each program.
     pub has_passed: bool,
-    /// Where programs are kept that it has built and then deleted or rebuilt.
+    /// The directory for copies of the programs that the command has built and then deleted or rebuilt.
     pub programs: &'a Path,
-    /// The device and inode of its own outputs. Any other output of a program is read by something inside the command.
+    /// The device and inode of each of the command's own outputs. Any other output of a program is read by something inside the command.
     pub outputs: &'a [(u64, u64)],
-    /// The rules by which a harness judges the command. A launched test has none that are known.
+    /// The rules by which a harness judges the command. None if they are unknown, as for a test that an external harness has launched.
     pub rules: Option<&'a Harness>,
 }
 
@@ -114,7 +115,7 @@ pub fn pass_on(command: &mut Command) -> Option<File> {
 }
 
 impl Recording {
-    /// Makes the directory.
+    /// Creates the temporary directory in which programs record how they were started.
     pub fn new() -> io::Result<Arc<Recording>> {
         let directory = tempfile::Builder::new().prefix("deadheat-command-").tempdir()?;
         let path = |name: &str| directory.path().join(name);
@@ -178,7 +179,7 @@ impl Recording {
         Ok(tests)
     }
 
-    /// Where the copy of this version of a file is, if there is one.
+    /// The path at which the recording keeps its copy of this version of a file. The copy may not exist.
     fn copy(&self, version: u64) -> PathBuf {
         self.directory
             .path()

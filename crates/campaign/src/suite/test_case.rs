@@ -10,39 +10,39 @@ use std::time::Duration;
 /// A test case: a command, and the rules for running and judging it.
 #[derive(Clone, Debug)]
 pub struct Test {
-    /// Its name.
+    /// The test's name.
     pub name: String,
-    /// The command that it was split from, or else its executable.
+    /// The name of the command that the test was split from, or else the file name of its executable.
     pub group: String,
-    /// Its command, working directory and environment.
+    /// The test's command, working directory and environment.
     pub program: Program,
     /// CTest labels or Meson suites.
     pub labels: Vec<String>,
-    /// The limit that the build system sets for a native run.
+    /// The time limit that the build system sets for a native run.
     pub timeout: Option<Duration>,
-    /// How a run is judged.
+    /// The rules that decide whether a run of the test has passed, failed or was skipped.
     pub expected: Harness,
-    /// The test framework of its executable, if that is known.
+    /// The test framework of the test's executable, if that is known.
     pub framework: Option<Framework>,
     /// No other test may run at the same time.
     pub serial: bool,
     /// Resources that no other test may use at the same time.
     pub locks: Vec<String>,
-    /// How it depends on other tests.
+    /// The test's fixtures and its dependencies on other tests.
     pub relations: Relations,
-    /// Its harness runs the test's body in a thread of its own, which does not make it a threaded test.
+    /// The harness runs the test's body in a separate thread, which does not make the test count as multi-threaded.
     pub has_harness_thread: bool,
-    /// The threads that it must start, if the user has asked for some.
+    /// The number of threads that the test must start, if the user has asked for some.
     pub threads: Option<usize>,
-    /// Why it does not start them.
+    /// The reason why the test does not start the threads that the user asked for.
     pub one_thread: Option<String>,
-    /// Why it cannot be hunted.
+    /// The reason why the test cannot be searched for bugs, if there is one.
     pub obstacle: Option<Reason>,
-    /// What is left of its real run, if a command or a script has started it.
+    /// What was recorded in the test's real run, if a test command or a script has started it.
     pub recorded: Option<Recorded>,
-    /// The build system's test whose script has started it.
+    /// The name of the build system's test whose script has started this test.
     pub script: Option<String>,
-    /// Its entry in a build system's list of tests.
+    /// The test's entry in a build system's list of tests.
     pub listing: Option<crate::options::Listing>,
 }
 
@@ -51,23 +51,23 @@ pub struct Test {
 pub struct Relations {
     /// The name by which other tests depend on this one; none if no test does.
     pub key: Option<String>,
-    /// Keys of the tests that run before it.
+    /// The keys of the tests that must run before this one.
     pub depends: Vec<String>,
-    /// Fixtures that it sets up.
+    /// The fixtures that the test sets up.
     pub sets_up: Vec<String>,
-    /// Fixtures that it cleans up.
+    /// The fixtures that the test cleans up.
     pub cleans_up: Vec<String>,
-    /// Fixtures that it needs.
+    /// The fixtures that the test needs.
     pub requires: Vec<String>,
 }
 
 impl Relations {
-    /// Whether it sets up or cleans up a fixture.
+    /// Whether the test sets up or cleans up a fixture.
     pub fn is_fixture(&self) -> bool {
         !self.sets_up.is_empty() || !self.cleans_up.is_empty()
     }
 
-    /// Whether other tests rely on what it does to the real file system.
+    /// Whether other tests rely on what this test does to the real file system.
     pub fn has_effect(&self) -> bool {
         self.key.is_some() || self.is_fixture()
     }
@@ -97,12 +97,12 @@ impl Test {
         }
     }
 
-    /// Whether its build system or its test framework disables it.
+    /// Whether the build system or the test framework disables this test.
     pub fn is_disabled(&self) -> bool {
         self.obstacle == Some(Reason::Disabled)
     }
 
-    /// Whether a pattern matches its name, with or without `GROUP::` in front.
+    /// Whether a pattern matches the test's name, with or without `GROUP::` in front, or the name of the script that started it.
     pub fn is_named(&self, pattern: &Regex) -> bool {
         let prefix = format!("{}::", self.group);
         let bare = self.name.strip_prefix(&prefix).unwrap_or(&self.name);
@@ -110,7 +110,7 @@ impl Test {
         is_of_script || pattern.is_match(&self.name) || pattern.is_match(bare) || pattern.is_match(&(prefix + bare))
     }
 
-    /// Whether a pattern matches one of its labels.
+    /// Whether a pattern matches one of the test's labels.
     pub fn is_labelled(&self, pattern: &Regex) -> bool {
         self.labels.iter().any(|label| pattern.is_match(label))
     }

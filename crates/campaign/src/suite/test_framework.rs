@@ -19,7 +19,7 @@ pub enum Framework {
     Glib,
     /// `utest.h`.
     Utest,
-    /// Rust's own.
+    /// libtest, Rust's built-in test harness.
     Libtest,
     /// A cargo target with `harness = false`, which may imitate libtest.
     CustomRustHarness,

@@ -1,4 +1,4 @@
-//! The statements of a stored race in the new build.
+//! Locates the statements of a stored race in the new build, so that directed runs can target them.
 
 use super::Target;
 use crate::program::site_index::SiteIndex;
@@ -56,7 +56,7 @@ impl Target {
     }
 }
 
-/// An access at its statement in the new build: of the same kind and in the same function, and as near as possible.
+/// Maps an access of the old build to the nearest statement in the new build that has the same kind and is in the same function.
 fn moved(access: &Access, sites: &SiteIndex) -> Option<Access> {
     let name = |file: &str| Path::new(file).file_name().map(std::ffi::OsStr::to_owned);
     let has_kind = |kind: SiteKind| match access.kind {

@@ -22,7 +22,7 @@ const SKIPPED: i32 = 77;
 /// The exit status of `deadheat_pytest.py` if pytest does not collect the test.
 const NOT_COLLECTED: i32 = 4;
 
-/// See the module.
+/// One run of the new build under the default schedule, which shows whether the test is still executed and how long it is.
 pub(super) struct DefaultRun {
     stage: Stage,
     run: Run,
@@ -49,7 +49,7 @@ impl DefaultRun {
         self.run.records.counts()
     }
 
-    /// Its steps on the fast path, which a price does not count.
+    /// The number of steps that the run passed on the fast path, which do not count towards its estimated cost.
     pub fn repeated_steps(&self) -> u64 {
         self.run.records.repeated_steps
     }

@@ -1,9 +1,9 @@
 //! The hunts of a verification.
 //!
-//! The finding's own runs come first: its schedule, and directed runs at the statements of a race in the new build. Without
-//! them there is no answer. A schedule carries over only roughly, and a wrong fix often only moves a bug, so a whole hunt follows. A
-//! failure that nothing predicts gets the full search whatever a run costs, with further seeds until the runs are several
-//! times as many as found it. A long test has no complete search, so it gets the price that it would have in a suite of its own.
+//! The runs specific to the finding come first: its schedule, and directed runs at the statements of a race in the new build. Without them
+//! there is no answer. A schedule carries over only roughly, and a wrong fix often only moves a bug, so a whole hunt follows. A failure
+//! that nothing predicts gets the full search whatever a run costs, with further seeds until there are several times as many runs as were
+//! needed to find it. A long test has no complete search, so it gets the default budget that it would have in a suite of its own.
 
 use super::default_run::DefaultRun;
 use super::{Target, VerifyError};
@@ -18,31 +18,32 @@ use deadheat_report::verification::{Answer, Comparison, Verification, needs_fail
 use deadheat_wire::plan::Plan;
 use std::time::{Duration, Instant};
 
-/// A failure gets this many times the runs that the old build had, in at most [`MAX_ROUNDS`] hunts, or this many times the price.
+/// The search for a failure gets this many times the old build's runs, in at most [`MAX_ROUNDS`] hunts, or this many times the default
+/// budget.
 const RUN_FACTOR: u64 = 3;
 const MAX_ROUNDS: u64 = 8;
-/// The own runs of a race may be this many times as long as its proof, or as a run that counts as long.
+/// A run aimed at a stored race may have this many times the steps of the race's proof, or of the shortest run that counts as long.
 const STEP_FACTOR: u64 = 4;
-/// The most scheduling points of a directed run that also switches threads at random. Those switches make a stress test several times
-/// as slow as its detection.
+/// The maximum number of scheduling points in a directed run that also switches threads at random. Those switches make a stress test
+/// several times as slow as its detection run.
 const MAX_DIRECTED_STEPS: u64 = 1 << 20;
 /// The scheduling points that all directed runs of a long test may have together. Each racing pair gets at least one run.
 const ALL_DIRECTED_STEPS: u64 = 2 * MAX_DIRECTED_STEPS;
 
-/// The hunts in one new build.
+/// The hunts that check whether one new build has fixed a finding.
 pub(super) struct Rounds<'a> {
     pub target: &'a Target,
     pub program: &'a Program,
     pub options: &'a Options,
     pub comparison: Comparison<'a>,
     pub default_run: Option<&'a DefaultRun>,
-    /// Whether a long test has a price in place of the budget.
+    /// Whether a long test gets the default budget of work that it would have in a suite, instead of the time budget.
     pub has_price: bool,
-    /// When the budget began.
+    /// When the verification's time budget began.
     pub begun: Instant,
 }
 
-/// What the hunts have shown.
+/// The result of a verification's hunts.
 pub(super) struct Searched {
     pub result: Verification,
     /// Whether a directed run has executed the statements of the race.
@@ -70,7 +71,7 @@ impl Rounds<'_> {
         self.target.entries.iter().all(needs_failure_search)
     }
 
-    /// What the search of a long test may cost.
+    /// The estimated cost that the search of a long test may spend. None if the test is short or a time budget applies.
     fn share(&self) -> Option<Cost> {
         let run = self
             .default_run
@@ -94,8 +95,8 @@ impl Rounds<'_> {
         Verification::unknown(&self.target.entries[0], self.target.runs)
     }
 
-    /// For a race, the scheduling points after which its own runs end: well after those of its proof. After a fix, directed
-    /// runs pause threads in vain, and all of a stress test could take hours.
+    /// For a race, the number of scheduling points after which the runs aimed at it end, which is well beyond the length of its proof.
+    /// After a fix, directed runs pause threads in vain, and a whole stress test could take hours.
     fn bound(&self) -> Option<u64> {
         let switches = self.target.execution.iter().flat_map(|execution| &execution.switches);
         let steps = switches.map(|switch| switch.step).fold(Scope::LONG_STEPS, u64::max);
@@ -117,8 +118,8 @@ impl Rounds<'_> {
         (is_long && tries < Rules::new(self.options.seed).tries && self.options.runs.is_none()).then_some(tries)
     }
 
-    /// Makes the finding's own runs. The answer is unknown unless all are finished. There is none for a
-    /// finding of a generated test, whose scenario is the first of the hunt.
+    /// Makes the runs aimed at the finding: its old schedule, and directed runs at `aims`. The answer is unknown unless all finish. Returns
+    /// None for a finding of a generated test, whose scenario is instead the first that the hunt tries.
     fn own_runs(&self, aims: Vec<deadheat_report::Finding>) -> Result<Option<Verification>, VerifyError> {
         if self.options.first_scenario.is_some() {
             return Ok(None);
@@ -182,7 +183,7 @@ impl Rounds<'_> {
         }
     }
 
-    /// Makes the hunt that follows the `own` runs, and joins their results.
+    /// Makes the full hunt that follows the runs aimed at the finding, and merges its result with theirs (`own`).
     fn whole_hunt(&self, own: Option<Verification>) -> Result<Verification, VerifyError> {
         Ok(match (self.round(&self.search_options()), own) {
             (Ok(mut result), Some(own)) => {
@@ -235,7 +236,7 @@ impl Rounds<'_> {
         Ok(result)
     }
 
-    /// Makes one hunt, and compares its findings with the target.
+    /// Makes one hunt, and compares its findings with the finding that is being verified.
     fn round(&self, options: &Options) -> Result<Verification, VerifyError> {
         let mut hunt = Session::start(options).run_one(self.program.clone())?;
         hunt.report.notices.retain_mut(|notice| match notice {

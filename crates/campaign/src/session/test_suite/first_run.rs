@@ -60,7 +60,7 @@ pub(super) struct FirstRun {
     pub elapsed: Duration,
     pub runs: u64,
     counts: Counts,
-    /// The scheduling points of the run that the runtime counted as repeated. Passed on as [`price::FirstRun::skipped`].
+    /// The steps that the run passed on a fast path, because they repeat earlier ones. Passed on as [`price::FirstRun::skipped`].
     skipped: u64,
     /// The number of edges between threads that the run recorded.
     edges: usize,

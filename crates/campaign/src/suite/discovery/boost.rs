@@ -1,7 +1,7 @@
 //! The test cases of a Boost.Test executable.
 //!
-//! Its listing ignores `--run_test`, so the filters are applied here, by the rules of `deduce_run_status` in Boost's
-//! `framework.ipp`. A case runs in one process with the cases that it depends on, which Boost adds by itself.
+//! Boost's listing ignores `--run_test`, so the filters are applied here, by the rules of `deduce_run_status` in Boost's `framework.ipp`. A
+//! case runs in one process with the cases that it depends on, which Boost adds by itself.
 
 use super::framework::{Case, Cases, Executed};
 use super::wildcard;
@@ -9,7 +9,7 @@ use crate::suite::native;
 use deadheat_confirm::Program;
 use std::collections::{BTreeSet, HashMap};
 
-/// Arguments with which it runs no test.
+/// The arguments with which a Boost.Test executable only prints information and runs no test.
 pub(super) const QUERIES: &[&str] = &[
     "--list_content",
     "--list_content=HRF",
@@ -18,20 +18,20 @@ pub(super) const QUERIES: &[&str] = &[
     "--usage",
     "--version",
 ];
-/// Options that each case gets, with the beginnings of the words by which a command sets them itself. The default report does not say
-/// whether a precondition has skipped the case.
+/// Options added to each case's command, each with the prefixes that show that the command already sets it. Boost's default report does not
+/// say whether a precondition has skipped the case.
 const DEFAULTS: [(&str, &[&str]); 2] = [
     ("--report_level=short", &["-r", "--report_l"]),
     ("--color_output=no", &["-x", "--co", "--no_co"]),
 ];
-/// These have a meaning in a filter. Recent versions of Boost replace them in names.
+/// The characters that have a meaning in a Boost.Test filter. Recent versions of Boost replace them in names.
 const SPECIAL: [char; 7] = [':', '*', '@', '+', '!', '/', ','];
 
-/// A command line, taken apart.
+/// A Boost.Test command line, split into filters, other options and the test module's own arguments.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Command<'a> {
     filters: Vec<&'a str>,
-    /// Boost's other options.
+    /// The Boost.Test options other than the filters.
     options: Vec<&'a str>,
     /// `--` and the words after it, which belong to the test module.
     custom: &'a [&'a str],
@@ -70,18 +70,18 @@ fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
 /// A test case or a suite.
 #[derive(Debug, Default)]
 struct Unit {
-    /// The names from the outermost suite down to its own; empty for the master suite.
+    /// The names from the outermost suite down to this unit; empty for the master suite.
     path: Vec<String>,
     labels: Vec<String>,
     is_suite: bool,
     is_enabled_by_default: bool,
     parent: Option<usize>,
-    /// The index after that of its last descendant.
+    /// The index in the tree that follows this unit's last descendant.
     end: usize,
     dependencies: Vec<usize>,
 }
 
-/// The units of an executable. Each suite comes directly before its descendants.
+/// The test cases and suites of a Boost.Test executable, in pre-order: each suite comes directly before its descendants.
 struct Tree(Vec<Unit>);
 
 impl Tree {
@@ -97,7 +97,7 @@ impl Tree {
         }
     }
 
-    /// Only the listing in Graphviz's format has labels and dependencies.
+    /// Parses Boost's test listing in Graphviz format, which is the only format with labels and dependencies.
     fn parse(listing: &str) -> Option<Tree> {
         let (mut units, mut open) = (Vec::<Unit>::new(), Vec::<usize>::new());
         let (mut indices, mut dependencies) = (HashMap::new(), Vec::new());
@@ -162,7 +162,7 @@ impl Tree {
         }
     }
 
-    /// The cases that the filters ask for, and those of them that Boost runs.
+    /// Returns the cases that the filters ask for, and the subset of them that Boost runs.
     fn select(&self, filters: &[&str]) -> (BTreeSet<usize>, BTreeSet<usize>) {
         let filters = filters.iter().flat_map(|filter| filter.split(':'));
         let (disablers, enablers): (Vec<&str>, Vec<&str>) = filters
@@ -196,7 +196,7 @@ impl Tree {
         self.0[unit].path.join("/")
     }
 
-    /// The filter for one case. A dependency on a suite would also enable those of its cases that do not run otherwise.
+    /// Builds the filter that runs one case. It excludes cases outside `running`, which a dependency on their suite would otherwise enable.
     fn filter(&self, case: usize, running: &BTreeSet<usize>) -> String {
         let mut needed = BTreeSet::new();
         self.enable(&mut needed, vec![case]);
@@ -237,7 +237,7 @@ pub(super) fn selected(program: &Program, arguments: &[&str]) -> Option<usize> {
     Some(Tree::list(program, &command)?.select(&command.filters).1.len())
 }
 
-/// Whether the command names one case that is disabled, and has no enabler. Boost runs it all the same.
+/// Whether the command names one disabled case, without a `+` filter that enables it. Boost runs such a case all the same.
 pub(super) fn forces_disabled_case(program: &Program, arguments: &[&str]) -> bool {
     let command = Command::of(program, arguments);
     let [filter] = command.filters[..] else { return false };
@@ -250,7 +250,7 @@ pub(super) fn forces_disabled_case(program: &Program, arguments: &[&str]) -> boo
     !filter.contains(":+") && Tree::list(program, &command).is_some_and(is_disabled)
 }
 
-/// Reads a setup error, or the lines of a short report such as `1 test case out of 3 passed`.
+/// Determines whether a Boost.Test run executed any case, from a setup error or report lines such as `1 test case out of 3 passed`.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     let errors = ["no test cases matching filter", "test tree is empty"];
     if (errors.iter()).any(|error| output.contains(&format!("Test setup error: {error}"))) {
@@ -270,7 +270,7 @@ pub(super) fn executed(output: &str) -> Option<Executed> {
 mod tests {
     use super::*;
 
-    /// `after` depends on the suite `s`, and `stranded` on the disabled case in it.
+    /// A sample Boost.Test listing, in which `after` depends on the suite `s`, and `stranded` on the disabled case in that suite.
     const LISTING: &str = r#"digraph G {rankdir=LR;
 tu1[shape=ellipse,peripheries=2,fontname=Helvetica,color=green,label="m"];
 {

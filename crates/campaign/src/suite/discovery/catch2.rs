@@ -11,14 +11,14 @@ pub(super) enum Version {
     Three,
 }
 
-/// Options that can be passed on to each test case, without and with a value.
+/// The Catch2 options without a value that can be passed on to each test case. `VALUED` lists those with a value.
 const FLAGS: &str = "-s --success -b --break -e --nothrow -i --invisibles -a --abort --skip-benchmarks \
                      --benchmark-no-analysis --allow-running-no-tests";
 const VALUED: &str = "-o --out -r --reporter -n --name -x --abortx -w --warn -d --durations -D --min-duration -v \
                       --verbosity --order --rng-seed --use-colour --colour-mode --benchmark-samples \
                       --benchmark-resamples --benchmark-warmup-time";
 
-/// Arguments with which it runs no test.
+/// The arguments with which a Catch2 executable only prints information and runs no test.
 pub(super) const QUERIES: &[&str] = &[
     "--list-tests",
     "--list-tags",
@@ -67,7 +67,7 @@ pub(super) fn selected(program: &Program, arguments: &[&str], version: Version) 
     Some(list(program, &specs, version)?.len())
 }
 
-/// What the console and compact reporters say about a run.
+/// Determines whether a Catch2 run executed any test case, from the output of the console or compact reporter.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     let totals = output.lines().rfind(|line| line.starts_with("test cases: "));
     let skipped = |totals: &str| Some(format!("{0} | {0} skipped", number_after(totals, "test cases:")?));
@@ -80,8 +80,8 @@ pub(super) fn executed(output: &str) -> Option<Executed> {
     }
 }
 
-/// The names of the test cases that match. They are sorted, because recent versions list in random order. None if some
-/// cannot be selected, because a name has a line break.
+/// The names of the Catch2 test cases that match `specs`, sorted because recent versions list them in random order. None if some cannot be
+/// selected, because a name has a line break.
 fn names(program: &Program, specs: &[&str], version: Version) -> Option<BTreeSet<String>> {
     let (status, text) = listing(program, specs, version)?;
     let mut lines = lines(&text);
@@ -125,7 +125,7 @@ fn listing(program: &Program, specs: &[&str], version: Version) -> Option<(i32, 
     }
 }
 
-/// The options are left out, because a reporter would change the listing.
+/// A copy of the command with only these test specs as arguments. Options are left out, because a reporter would change the listing.
 fn with_specs(program: &Program, specs: &[&str]) -> Program {
     Program {
         args: specs.iter().map(Into::into).collect(),
@@ -165,13 +165,13 @@ fn names_one_case(spec: &str) -> bool {
     !spec.is_empty() && !spec.starts_with("exclude:")
 }
 
-/// A listing quotes the names that start with `#`.
+/// Removes the quotes that a Catch2 listing puts around names that start with `#`.
 fn unquoted(line: &str) -> &str {
     let inner = line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     inner.filter(|name| name.starts_with('#')).unwrap_or(line)
 }
 
-/// The test specs that select one of these names. Names that differ only in case or in outer blanks are selected
+/// The Catch2 test specs that select `name` and no other of `all`. Names that differ only in letter case or in outer blanks are selected
 /// together.
 fn selection(name: &str, all: &BTreeSet<String>) -> Vec<String> {
     let own = pattern(name);
@@ -187,7 +187,7 @@ fn selection(name: &str, all: &BTreeSet<String>) -> Vec<String> {
     specs
 }
 
-/// The name, with a wildcard for a part that no test spec can spell.
+/// Turns a test name into a pattern, with a wildcard for any part that a Catch2 test spec cannot express.
 fn pattern(name: &str) -> String {
     const NOT_UTF8: char = char::REPLACEMENT_CHARACTER;
     let name = name.trim_ascii();
@@ -200,7 +200,7 @@ fn pattern(name: &str) -> String {
     }
 }
 
-/// A star is a wildcard at either end of a pattern, and cannot be escaped there. Case does not count.
+/// Whether a Catch2 pattern matches `name`, ignoring case. A star at either end of the pattern is a wildcard, and cannot be escaped there.
 fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name) = (pattern.to_ascii_lowercase(), name.trim_ascii().to_ascii_lowercase());
     match pattern.strip_prefix('*') {
@@ -213,7 +213,7 @@ fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// The test spec of a pattern.
+/// Turns a pattern into a Catch2 test spec by escaping its special characters.
 fn escaped(pattern: &str) -> String {
     let mut spec = String::new();
     // The parser has not begun a name until it has read a character that is not escaped.

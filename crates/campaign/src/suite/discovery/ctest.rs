@@ -28,7 +28,7 @@ pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
     cached(directory, "CMAKE_HOME_DIRECTORY").map(PathBuf::from)
 }
 
-/// The first configuration of a multi-configuration generator in which the most tests are built.
+/// For a multi-configuration CMake build, the configuration in which the most tests are built. In a tie, the first one.
 fn built_configuration(directory: &Path) -> Option<String> {
     cached(directory, "CMAKE_GENERATOR").filter(|generator| generator.contains("Multi-Config"))?;
     let built = |name: &&str| {

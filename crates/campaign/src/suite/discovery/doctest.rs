@@ -7,7 +7,7 @@ use deadheat_confirm::Program;
 use std::collections::HashSet;
 use std::ffi::OsString;
 
-/// Arguments with which it runs no test.
+/// The arguments with which a doctest executable only prints information and runs no test.
 pub(super) const QUERIES: &[&str] = &[
     "--list-test-cases",
     "--dt-list-test-cases",
@@ -80,7 +80,7 @@ pub(super) fn selected(program: &Program) -> Option<usize> {
     number_after(&listing(program, &[])?, LISTED_COUNT)
 }
 
-/// What the console reporter says about a run.
+/// Determines whether a doctest run executed any test case, from the output of the console reporter.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     number_after(output, "[doctest] test cases:").map(Executed::of_count)
 }
@@ -102,8 +102,8 @@ fn list(program: &Program, more: &[&str]) -> Option<Vec<String>> {
     parse(&listing(program, more)?)
 }
 
-/// The names stand between two rules of `=`. None if the lines are not as many as the test cases, because a name has a
-/// line break.
+/// Extracts the test names from a doctest listing, where they are between two lines of `=`. None if the number of lines differs from the
+/// number of test cases, because a name has a line break.
 fn parse(listing: &str) -> Option<Vec<String>> {
     let is_rule = |line: &&str| line.len() > 70 && line.bytes().all(|byte| byte == b'=');
     let lines = listing

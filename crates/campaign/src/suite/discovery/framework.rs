@@ -12,7 +12,8 @@ use object::{Object, ObjectSection};
 use std::ffi::OsString;
 use std::path::Path;
 
-/// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
+/// Strings that identify a test framework in an executable: texts if it is linked statically, symbols if it is a shared library. The first
+/// match counts.
 const MARKERS: [(&str, Framework); 15] = [
     // A Boost.Test module may link GoogleTest for the sake of its mocks.
     ("Lists the content of test tree", Framework::BoostTest),
@@ -35,20 +36,20 @@ const MARKERS: [(&str, Framework); 15] = [
 /// The test cases that a command runs.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Cases {
-    /// Its arguments already select one at most.
+    /// The command's arguments already select at most one test case.
     One,
-    /// These.
+    /// The command runs these test cases, each of which can be run alone.
     Several(Vec<Case>),
-    /// They cannot be listed, or cannot be selected one by one.
+    /// The test cases cannot be listed, or cannot be selected one by one.
     Unknown,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Case {
     pub name: String,
-    /// The arguments with which it runs alone.
+    /// The arguments that run only this test case.
     pub arguments: Vec<OsString>,
-    /// The environment variables that it needs for that.
+    /// The environment variables that are needed to run only this test case.
     pub variables: Vec<(&'static str, String)>,
     pub is_disabled: bool,
 }
@@ -56,11 +57,11 @@ pub(super) struct Case {
 /// What a run did with the test cases that its command selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Executed {
-    /// It ran at least one, or nothing says otherwise.
+    /// The run executed at least one test case, or nothing indicates otherwise.
     Cases,
-    /// Each of them skipped itself, at its start or later.
+    /// Every selected test case skipped itself, at its start or later.
     Skipped,
-    /// The command selects none.
+    /// The command selects no test case.
     Nothing,
 }
 
@@ -89,7 +90,7 @@ impl Case {
 }
 
 impl Cases {
-    /// A command that selects nothing stays a test, so that its result can say so.
+    /// Collects listed cases. If there are none, the command stays one test, so that its result can say that it selects nothing.
     pub fn listed(cases: impl IntoIterator<Item = Case>) -> Cases {
         let cases: Vec<Case> = cases.into_iter().collect();
         if cases.is_empty() {
@@ -125,7 +126,7 @@ impl Framework {
         environment.retain(|(name, _)| !sharding.iter().any(|variable| name == variable));
     }
 
-    /// Adds what is known of a command that runs exactly one test case.
+    /// Adjusts `test` for how this framework behaves when a command runs exactly one test case.
     pub(super) fn expect_one_case(self, test: &mut Test) {
         // libtest starts a thread for each test, also with `--test-threads=1`.
         test.has_harness_thread = self == Framework::Libtest;
@@ -135,8 +136,8 @@ impl Framework {
         }
     }
 
-    /// What a run of this command executed. The framework's summary in the output says so. If another reporter has
-    /// replaced that, the program is asked to list what the command selects.
+    /// Determines whether a run executed any test case, from the framework's summary in `output`. If another reporter has replaced that
+    /// summary, the program is asked to list what the command selects.
     pub fn executed(self, program: &Program, output: &str) -> Executed {
         let output = crate::findings::output::without_colours(output);
         let summary = match self {
@@ -227,12 +228,12 @@ impl Framework {
     }
 }
 
-/// The arguments, if all are UTF-8.
+/// The program's arguments as strings. None if any is not UTF-8.
 fn words(program: &Program) -> Option<Vec<&str>> {
     program.args.iter().map(|argument| argument.to_str()).collect()
 }
 
-/// Reads a line such as `test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured; 7 filtered out`.
+/// Determines whether a libtest run executed any test, from a line such as `test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured`.
 fn libtest_executed(output: &str) -> Option<Executed> {
     let (_, summary) = output.rsplit_once("test result: ")?;
     let counts = summary.lines().next()?.split_once(". ")?.1;

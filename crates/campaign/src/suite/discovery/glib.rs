@@ -4,9 +4,9 @@ use super::framework::{Case, Cases, Executed};
 use crate::suite::native;
 use deadheat_confirm::Program;
 
-/// Arguments with which it runs no test.
+/// The arguments with which a GLib test executable only lists its tests and runs none.
 pub(super) const QUERIES: &[&str] = &["-l"];
-/// Options that take no value and select nothing.
+/// The GLib test options that take no value and do not select tests.
 const FLAGS: [&str; 5] = ["--tap", "-k", "--keep-going", "--verbose", "--g-fatal-warnings"];
 
 pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
@@ -25,7 +25,7 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     )
 }
 
-/// Reads the results, which are lines of the Test Anything Protocol.
+/// Determines whether a GLib test run executed any test case, from its result lines in the Test Anything Protocol.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     let results = Vec::from_iter(
         output

@@ -8,9 +8,9 @@ use serde::Deserialize;
 use std::collections::HashSet;
 
 const FILTER: &str = "--gtest_filter=";
-/// After a mistyped option, it prints its help, runs no test and exits with status 0.
+/// Text from GoogleTest's help. After a mistyped option, the executable prints that help, runs no test and exits with status 0.
 const HELP: &str = "This program contains tests written using Google Test";
-/// Arguments with which it runs no test.
+/// The arguments with which a GoogleTest executable only lists its tests and runs none.
 pub(super) const QUERIES: &[&str] = &["--gtest_list_tests"];
 
 #[derive(Debug, PartialEq, Eq)]
@@ -61,13 +61,13 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     }))
 }
 
-/// In a filter, a colon separates patterns and the first dash starts those to leave out.
+/// Turns a test name into a GoogleTest pattern, with wildcards for `:`, which separates patterns, and `-`, which starts the exclusions.
 fn pattern(name: &str) -> String {
     wildcard::pattern(name, ":-")
 }
 
-/// The filter that selects one test among all. If no filter can, also its shard: its index among the selected tests,
-/// and their number.
+/// The GoogleTest filter that selects `name` among `all`. If no filter selects it alone, also returns the shard that does: the test's index
+/// among the selected tests, and their number.
 fn selection(name: &str, all: &[Listed]) -> (String, Option<(usize, usize)>) {
     let mut filter = pattern(name);
     if wildcard::is_literal(&filter) {
@@ -93,7 +93,7 @@ pub(super) fn selected(program: &Program) -> Option<usize> {
     Some(list(program, &[])?.iter().filter(|test| !test.is_disabled).count())
 }
 
-/// What the default printer says about a run.
+/// Determines whether a GoogleTest run executed any test, from the output of the default printer.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     let summaries = output.split("[==========] ").skip(1);
     let count = |summary: &str| summary.trim_start_matches("Running ").split(' ').next()?.parse().ok();
@@ -164,7 +164,7 @@ fn parse_json(json: &[u8]) -> Option<Vec<Listed>> {
     Some(listed)
 }
 
-/// A listing has a line `Suite.` for each suite and an indented line for each of its tests. Both may end in a comment.
+/// Parses GoogleTest's text listing: a line `Suite.` for each suite, and an indented line for each of its tests. Both may end in a comment.
 fn parse_text(listing: &str) -> Vec<Listed> {
     let (mut listed, mut suite) = (Vec::new(), None);
     for line in listing.lines() {

@@ -7,7 +7,7 @@ use deadheat_report::test_result::{Reason, TestResult};
 use std::path::Path;
 
 impl Test {
-    /// Records that a build directory lists this command under its present name.
+    /// Records that the build system in `directory` lists this test under its current name, so that it can be looked up later.
     pub(super) fn note_listing(&mut self, directory: &Path, configuration: Option<&str>) {
         self.listing = Some(Listing {
             directory: directory.into(),
@@ -16,7 +16,7 @@ impl Test {
         });
     }
 
-    /// What is stored with its findings.
+    /// The description of this test that is stored with its findings. `had_price` says that it had a share of the suite's default budget.
     pub fn remembered(&self, result: &TestResult, had_price: bool) -> RememberedTest {
         RememberedTest {
             name: self.name.clone(),

@@ -14,16 +14,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// The list of tests, relative to the build directory.
+/// The path of Meson's list of tests, relative to the build directory.
 pub(super) const TESTS: &str = "meson-info/intro-tests.json";
 /// The exit status by which a test skips itself.
 const SKIPPED: i32 = 77;
 
-/// What `meson test` sets unless the test or the user has. Meson draws the byte for `MALLOC_PERTURB_` at random, but runs
-/// must repeat.
+/// The environment variables that `meson test` sets unless the test or the user has. Meson picks the byte for `MALLOC_PERTURB_` at random,
+/// but it is fixed here because runs must be repeatable.
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("MALLOC_PERTURB_", "165"), ("MESON_TEST_ITERATION", "1")];
 
-/// Meson runs this with `exec` inside a function, where a comprehension cannot see the script's variables.
+/// A Python script that prints test details from Meson's private data. Meson runs it with `exec` inside a function, where a comprehension
+/// cannot see the script's variables.
 const READ_PRIVATE_DATA: &str = "
 import json, os, pickle
 from mesonbuild import build as builds, mtest
@@ -73,10 +74,10 @@ struct Listed {
 struct Details {
     should_fail: bool,
     exit_status: Option<i32>,
-    /// A variable without a value is removed.
+    /// The test's changes to the environment. A variable without a value is removed.
     env: BTreeMap<String, Option<String>>,
     timeout_multiplier: Option<f64>,
-    /// The default test setup leaves out its suite.
+    /// Meson's default test setup excludes this test's suite.
     is_excluded: bool,
     tap: Tap,
 }

@@ -4,9 +4,9 @@ use super::framework::{Case, Cases, Executed};
 use crate::suite::native;
 use deadheat_confirm::Program;
 
-/// Arguments with which it runs no test.
+/// The arguments with which a Qt Test executable only prints information and runs no test.
 pub(super) const QUERIES: &[&str] = &["-functions", "-datatags", "-help"];
-/// Options that take no value and select nothing.
+/// The Qt Test options that take no value and do not select tests.
 const FLAGS: [&str; 7] = ["-txt", "-silent", "-v1", "-v2", "-vs", "-vb", "-nocrashhandler"];
 
 pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
@@ -32,7 +32,7 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     Cases::listed(functions.into_iter().map(case))
 }
 
-/// Reads lines such as `Class function tag`. There is no result for several classes, since each would reject the others' functions.
+/// Parses a Qt Test listing of `Class function tag` lines. None for several classes, since each would reject the others' functions.
 fn parse(listing: &str) -> Option<(&str, Vec<&str>)> {
     let (class, _) = listing.split_once(' ')?;
     let mut functions = Vec::new();
@@ -48,7 +48,8 @@ fn parse(listing: &str) -> Option<(&str, Vec<&str>)> {
     Some((class, functions))
 }
 
-/// Reads a line such as `Totals: 4 passed, 0 failed, 0 skipped, 0 blacklisted, 1ms`. Two that pass are the set-up and the clean-up.
+/// Determines whether a Qt Test run executed any test, from a line such as `Totals: 4 passed, 0 failed, 0 skipped, 0 blacklisted, 1ms`. Two
+/// of the passes are the set-up and the clean-up.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     let [_, totals] = output.split("Totals: ").collect::<Vec<_>>()[..] else {
         return None;

@@ -20,29 +20,29 @@ const PROGRAMS: &str = "programs";
 /// A command that starts tests.
 #[derive(Debug)]
 pub struct TestCommand {
-    /// What reports call it.
+    /// The command's name in reports.
     pub name: String,
-    /// The command.
+    /// The executable, arguments, directory and environment of the command.
     pub program: Program,
-    /// Its standard input, output and error.
+    /// The command's standard input, output and error.
     pub streams: [Stdio; 3],
-    /// A harness has started it as one test, and judges its exit status.
+    /// An external test harness has started the command as one test, and judges its exit status.
     pub is_launched: bool,
-    /// The time that each program may hold it up.
+    /// The time after which an instrumented program that keeps the command waiting is killed.
     pub limit: Duration,
 }
 
-/// How the scripts of build systems are treated.
+/// Settings for the tests of a build system that are scripts, rather than instrumented executables.
 pub struct Scripts<'a> {
-    /// Scripts that are not selected do not run.
+    /// Says whether a test is selected. Scripts that are not selected do not run.
     pub is_selected: &'a dyn Fn(&Test) -> bool,
-    /// An instrumented program that runs its arguments as a command. With it, each script is hunted as a whole.
+    /// An instrumented program that runs its arguments as a command. If set, each script is tested as a whole, under that program.
     pub host: Option<&'a Path>,
-    /// The suite's store.
+    /// The directory of the suite's store.
     pub store: &'a Path,
     /// The source and build directories.
     pub project: &'a [PathBuf],
-    /// The time that a program may hold up a script which has no timeout of its own.
+    /// Gives the time after which a program that keeps a script waiting is killed. Used for scripts without a timeout of their own.
     pub limit: &'a dyn Fn(&Test) -> Duration,
     /// Whether the user has interrupted the suite.
     pub must_stop: &'a dyn Fn() -> bool,
@@ -177,7 +177,7 @@ impl Discovery {
         Ok(())
     }
 
-    /// The only program of a script takes the script's name.
+    /// Adds the `tests` that a script has started, with the script's labels, locks and dependencies. A single one takes the script's name.
     fn add_of_script(&mut self, script: &Test, tests: Vec<Test>) {
         let is_alone = tests.len() == 1;
         for mut test in tests {
@@ -222,7 +222,7 @@ fn is_compiled_test(test: &Test, project: &[PathBuf]) -> bool {
             .any(|directory| recording::is_of_project(file, directory))
 }
 
-/// The script as a test that the host starts.
+/// Turns a script into a test in which the instrumented `host` program starts that script.
 fn hosted(script: &Test, host: &Path) -> Test {
     let mut test = script.clone();
     test.program.args.insert(0, script.program.file.clone().into());
@@ -231,7 +231,8 @@ fn hosted(script: &Test, host: &Path) -> Test {
     test
 }
 
-/// Its failure shows in the script that needs it, and is reported when it has its own turn.
+/// Runs a setup or cleanup test natively, ignoring a failure. That shows in the script that needs it, and is reported when the test itself
+/// is run.
 fn apply(test: &Test, must_stop: &dyn Fn() -> bool) {
     let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
     if test.obstacle != Some(Reason::Disabled) {

@@ -5,7 +5,7 @@ use super::wildcard;
 use crate::suite::native;
 use deadheat_confirm::Program;
 
-/// Arguments with which it runs no test.
+/// The arguments with which a `utest.h` executable only lists its tests and runs none.
 pub(super) const QUERIES: &[&str] = &["--list-tests"];
 
 pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
@@ -26,7 +26,7 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     Cases::listed(listing.lines().filter(is_selected).map(case))
 }
 
-/// Reads the lines `[==========] 2 test cases ran.` and `[  SKIPPED ] 1 tests, listed below:`.
+/// Determines whether a `utest.h` run executed any case, from `[==========] 2 test cases ran.` and `[  SKIPPED ] 1 tests, listed below:`.
 pub(super) fn executed(output: &str) -> Option<Executed> {
     Some(match number_after(output, "[==========]")? {
         0 => Executed::Nothing,

@@ -13,7 +13,7 @@ const MAX_WORDS: usize = 1_000_000;
 /// A line that is neither blank nor a comment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Line {
-    /// Its number, from 1.
+    /// The line number, counted from 1.
     pub number: usize,
     /// The file of `stdin=`.
     pub stdin: Option<String>,
@@ -23,7 +23,7 @@ pub struct Line {
     pub files: Option<String>,
     /// The names and values of `env=`, in order.
     pub variables: Vec<(String, String)>,
-    /// The remaining words.
+    /// The words of the line that follow the leading settings.
     pub arguments: Vec<String>,
 }
 
@@ -36,10 +36,10 @@ pub enum SyntaxError {
     /// `env=` without a value.
     #[error("write env=NAME=VALUE")]
     Variable,
-    /// The line exceeds [`MAX_INPUTS`].
+    /// The list has more than [`MAX_INPUTS`] inputs with this line.
     #[error("more than {MAX_INPUTS} inputs; split the list")]
     TooManyLines,
-    /// The line exceeds the limit on words.
+    /// The list has more than the maximum number of words with this line.
     #[error("more than {MAX_WORDS} words; split the list")]
     TooManyWords,
 }

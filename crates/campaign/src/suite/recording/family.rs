@@ -1,4 +1,4 @@
-//! From invocations to tests: which belong together, which can be repeated, and which are the same.
+//! Turns recorded program invocations into tests: decides which belong together, which can be repeated, and which are duplicates.
 
 use super::invocation::Invocation;
 use super::names::{self, Names, Variables};
@@ -21,14 +21,15 @@ use std::sync::Arc;
 /// The exit status by which a test of Automake, Meson and many scripts skips itself.
 const SKIPPED: i32 = 77;
 
-/// An invocation, then those that a hunt of it starts again and follows.
+/// A program invocation, followed by those of its descendants that are tested together with it.
 struct Family<'a> {
     members: Vec<&'a Invocation>,
-    /// It has started programs that are tests of their own.
+    /// A member of this family has started programs that are tests of their own.
     is_driver: bool,
 }
 
-/// A program with threads, or one that starts itself, is tested together with its children. Any other is like a script.
+/// Groups invocations into families. A program that has threads or starts itself is tested together with its children; any other is treated
+/// like a script.
 fn families(invocations: &[Invocation]) -> Vec<Family<'_>> {
     let mut families: Vec<Family<'_>> = Vec::new();
     let mut numbers: HashMap<u32, usize> = HashMap::new();
@@ -59,7 +60,8 @@ impl Family<'_> {
         self.members.iter().any(|member| has(member))
     }
 
-    /// Whether it serves others, or talks to a server of the command. `served` has the addresses of all families.
+    /// Whether the family serves other processes, or talks to a server that the test command started. `served` has the listening addresses
+    /// of all families.
     fn has_peer(&self, served: &HashSet<u64>, file: &Path) -> bool {
         let all = |of: fn(&Invocation) -> &BTreeSet<u64>| -> BTreeSet<u64> {
             self.members.iter().flat_map(|member| of(member)).copied().collect()
@@ -77,7 +79,7 @@ impl Family<'_> {
     }
 }
 
-/// The executable as it was, which is a copy if the command has deleted or rebuilt it.
+/// The path of the executable as it was when it ran: `file`, or a copy in `programs` if the command has deleted or rebuilt it.
 fn executable(recording: &Recording, invocation: &Invocation, file: PathBuf, programs: &Path) -> io::Result<PathBuf> {
     let copy = recording.copy(invocation.command.version);
     let is_unchanged = file
@@ -118,12 +120,12 @@ fn rules(root: &Invocation, matters: bool, context: Context<'_>) -> Harness {
     }
 }
 
-/// What distinguishes tests that have the same name.
+/// The environment variables, and a description of the command and its inputs, that distinguish tests with the same name.
 type Identity = (Variables, String);
 
 type ByName = BTreeMap<String, BTreeMap<Identity, Test>>;
 
-/// Lists a failure of a program's real run, which the command may have hidden.
+/// Adds a failed test for a failure in a program's real run, which the test command may have hidden.
 fn add_real_run(by_name: &mut ByName, names: &Names, test: &Test, reason: Reason) {
     let mut real = Test::new("", test.program.clone());
     let identity = (names.variables(&test.program), reason.to_string());
@@ -132,7 +134,7 @@ fn add_real_run(by_name: &mut ByName, names: &Names, test: &Test, reason: Reason
     by_name.entry(name).or_default().insert(identity, real);
 }
 
-/// The tests of invocations that are in the order of their starts.
+/// Builds the tests for the recorded `invocations`, which must be sorted by start time.
 pub(super) fn tests(
     recording: &Arc<Recording>,
     invocations: &[Invocation],

@@ -10,7 +10,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// They name files through which a harness talks to the real run only.
+/// Environment variables that name files through which a test harness talks to the real run only. Later runs do not get them.
 pub(super) const HARNESS_FILES: [&str; 4] = [
     "XML_OUTPUT_FILE",
     "GTEST_OUTPUT",
@@ -26,11 +26,12 @@ pub(super) struct Invocation {
     pub id: u32,
     pub directory: PathBuf,
     pub command: Command,
-    /// The keys of the addresses that it listened at, accepted connections at, and connected to.
+    /// The keys of the addresses that the program listened at. `accepted` and `connected` have those where it accepted and made
+    /// connections.
     pub bound: BTreeSet<u64>,
     pub accepted: BTreeSet<u64>,
     pub connected: BTreeSet<u64>,
-    /// None if a signal ended it, or it still runs.
+    /// The program's exit status. None if a signal ended it, or it still runs.
     pub status: Option<i32>,
     pub has_unobserved_threads: bool,
     pub has_observed_threads: bool,
@@ -39,7 +40,7 @@ pub(super) struct Invocation {
     pub is_stdin_unread: bool,
     pub names_pipe: bool,
     pub is_lost: bool,
-    /// The tool has killed it, because it did not end.
+    /// deadheat has killed the program, because it did not end.
     pub has_timed_out: bool,
 }
 
@@ -48,7 +49,7 @@ pub(super) fn path(bytes: &[u8]) -> &Path {
 }
 
 impl Invocation {
-    /// None if the program was killed before it could describe itself.
+    /// Reads the record of one program invocation from its directory. None if the program was killed before it could describe itself.
     pub fn read(directory: PathBuf) -> io::Result<Option<Invocation>> {
         let hex = |digits: &str| u64::from_str_radix(digits, 16).ok();
         let described = fs::read(directory.join(layout::COMMAND)).ok();
@@ -96,7 +97,7 @@ impl Invocation {
         self.has_observed_threads || self.has_unobserved_threads
     }
 
-    /// The variables of its environment, in order.
+    /// The names and values of the invocation's environment variables, in order.
     pub fn variables(&self) -> impl Iterator<Item = (&OsStr, &OsStr)> {
         self.command.environment.iter().filter_map(|variable| {
             let (name, value) = variable.split_at(variable.iter().position(|byte| *byte == b'=')?);
@@ -104,7 +105,7 @@ impl Invocation {
         })
     }
 
-    /// Its command, without standard input and files.
+    /// The invocation's command line, directory and environment, without its standard input and files.
     pub fn program(&self) -> Program {
         let mut words = self.command.arguments.iter().map(|word| OsString::from(path(word)));
         let is_kept =

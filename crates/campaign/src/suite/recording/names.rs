@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::Path;
 
-/// Shells and build tools change them from call to call.
+/// Environment variables that shells and build tools change from call to call, and that therefore do not distinguish tests.
 const VOLATILE: [&str; 8] = [
     "_",
     "OLDPWD",
@@ -19,7 +19,7 @@ const VOLATILE: [&str; 8] = [
     "MAKELEVEL",
     "CARGO_MAKEFLAGS",
 ];
-/// Characters of a name, and of the variables that are added to it.
+/// The maximum number of characters in a test's name, and in the list of variables that is appended to it.
 const MAX_NAME: usize = 120;
 
 /// Environment variables by their names.
@@ -67,7 +67,7 @@ impl Names {
         }
     }
 
-    /// The file name of the executable, and its arguments.
+    /// The test name for a program: the file name of its executable, followed by its arguments.
     pub fn of(&self, program: &Program) -> String {
         let word = |argument: &OsStr| match self.plain(argument) {
             plain if plain.contains(char::is_whitespace) || plain.is_empty() => shell_word(plain.as_bytes()),
@@ -83,7 +83,7 @@ impl Names {
         )
     }
 
-    /// The variables that tell invocations apart. The working directory is among them.
+    /// The environment variables that distinguish invocations, including the working directory as `PWD`.
     pub fn variables(&self, program: &Program) -> Variables {
         let lasting = program
             .environment
@@ -121,7 +121,7 @@ pub(super) fn told_apart(name: &str, all: &[&Variables]) -> Vec<String> {
     all.iter().map(name_of).collect()
 }
 
-/// Names of tests end up in the logs of a CI.
+/// Whether a variable's name suggests a secret. Such variables are kept out of test names, which end up in CI logs.
 fn is_secret(variable: &str) -> bool {
     ["TOKEN", "SECRET", "PASS", "KEY", "CREDENTIAL"]
         .iter()

@@ -1,4 +1,4 @@
-//! Gives a command the library `preload.c`, and keeps that library out of the runs of tests.
+//! Preloads the library built from `preload.c` into a test command, and removes it from the environment of the tests' later runs.
 
 use deadheat_confirm::user_cache;
 use std::ffi::{OsStr, OsString};
@@ -7,9 +7,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// The dynamic loader's list of libraries.
+/// The environment variable that lists the libraries which the dynamic loader preloads.
 pub const VARIABLE: &str = "LD_PRELOAD";
-/// The directory of the compiler drivers. Where it is set, the library starts them in place of the machine's compilers.
+/// The environment variable with the directory of deadheat's compiler drivers. If it is set, the preloaded library starts them in place of
+/// the machine's compilers.
 pub const DRIVERS_VARIABLE: &str = "DEADHEAT_DRIVERS";
 /// The file of a recording in which the library lists uninstrumented executables that have started threads.
 pub(super) const THREADED: &str = "threaded";
@@ -17,12 +18,13 @@ pub(super) const THREADED: &str = "threaded";
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/preload.so"));
 const SUFFIX: &str = "-deadheat-preload.so";
 
-/// The loader splits its list at these bytes, and has no way to escape them.
+/// Whether `byte` separates the entries of `LD_PRELOAD`. The dynamic loader has no way to escape these bytes.
 fn is_separator(byte: &u8) -> bool {
     b" :".contains(byte)
 }
 
-/// Writes the library to a directory, unless it is there. It stays, because a daemon of the command may outlive the tool.
+/// Writes the preload library to a directory, unless it is there. It is never removed, because a daemon of the command may outlive
+/// deadheat.
 fn install(directory: &Path) -> io::Result<PathBuf> {
     let name = format!(
         "{}-{:.16}{SUFFIX}",
@@ -49,7 +51,7 @@ fn install(directory: &Path) -> io::Result<PathBuf> {
     Ok(file)
 }
 
-/// The value of [`VARIABLE`] with the library after those that it lists already.
+/// The value of [`VARIABLE`] with deadheat's preload library appended to the `known` value. Installs the library if necessary.
 pub fn added(known: Option<&OsStr>) -> io::Result<OsString> {
     let cached = user_cache::directory().and_then(|cache| install(&cache));
     let library = cached.or_else(|_| install(Path::new("/tmp")))?;
@@ -59,7 +61,7 @@ pub fn added(known: Option<&OsStr>) -> io::Result<OsString> {
     })
 }
 
-/// An environment variable as it would be without the library. None if it would not be set.
+/// An environment variable as it would be without deadheat's preload library. None if it would not be set.
 pub(super) fn removed((name, value): (&OsStr, &OsStr)) -> Option<(OsString, OsString)> {
     if name != VARIABLE {
         return Some((name.into(), value.into()));

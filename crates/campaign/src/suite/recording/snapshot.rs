@@ -19,12 +19,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the copy of a pipe is waited for, a millisecond each time. A daemon keeps its pipe open.
+/// The maximum number of 1 ms waits for the copy of a piped standard input to be complete. A daemon may keep its pipe open forever.
 const LOCK_TRIES: u32 = 200;
 /// A file that was not read is restored as zeroes, up to this size.
 const MAX_UNREAD: u64 = 1 << 20;
 
-/// What was at a path.
+/// The state of a path at the time when the recorded program first used it.
 #[derive(Debug)]
 struct Found {
     state: PathState,
@@ -32,13 +32,14 @@ struct Found {
     detail: Vec<u8>,
 }
 
-/// See the module.
+/// The standard input and the files that a program used in the real run of a test command, kept so that later runs start from the same
+/// state.
 #[derive(Debug)]
 pub struct Snapshot {
     recording: Arc<Recording>,
     stdin: Option<PathBuf>,
     paths: BTreeMap<PathBuf, Found>,
-    /// The exit status of the real run. Without one, the command has killed it, and a repetition may never end.
+    /// The exit status of the real run. None if the test command killed the program, in which case a repetition may never end.
     pub status: Option<i32>,
     /// When the real run began, in nanoseconds since the epoch.
     started: u64,
@@ -80,7 +81,8 @@ impl Found {
 }
 
 impl Snapshot {
-    /// The first of the invocations has started the others. Each path counts as it was first found.
+    /// Collects the snapshot of `invocations`, of which the first has started the others. Each path keeps the state in which it was first
+    /// found.
     pub(super) fn of(recording: &Arc<Recording>, invocations: &[&Invocation]) -> io::Result<Snapshot> {
         let mut paths: BTreeMap<PathBuf, Found> = BTreeMap::new();
         for entry in invocations
@@ -144,7 +146,7 @@ impl Snapshot {
         !is_old(file.metadata()) || !is_old(file.symlink_metadata())
     }
 
-    /// Why it cannot be restored, if it cannot.
+    /// The reason why this snapshot cannot be restored, if there is one: a named pipe, or an input that is too large.
     pub(super) fn obstacle(&self) -> Option<Unrepeatable> {
         let is_large = |file: &PathBuf| file.metadata().is_ok_and(|file| file.len() > layout::MAX_BYTES);
         let mut changed = self.paths.iter().filter(|(name, found)| {
@@ -201,7 +203,7 @@ impl Snapshot {
         blake3::hash(format!("{:?}", (inputs, self.stdin.as_deref().and_then(contents))).as_bytes())
     }
 
-    /// The program with its standard input, and with the files that have changed since it ran.
+    /// Returns `program` with the recorded standard input, and with the original state of the files that have changed since it ran.
     pub fn restore(&self, program: &Program) -> io::Result<Program> {
         let mut changes: BTreeMap<PathBuf, (Kind, Vec<u8>)> = BTreeMap::new();
         for (name, found) in &self.paths {
@@ -236,7 +238,7 @@ impl Snapshot {
         Ok(restored)
     }
 
-    /// What turns a path back into what was found there. None if it is still that.
+    /// The file entry that restores a path to its recorded state (`found`). None if the path is still in that state.
     fn change(&self, name: &Path, found: &Found, now: Option<&Metadata>) -> io::Result<Option<(Kind, Vec<u8>)>> {
         let state = found.state;
         let file = Kind::File(state.mode & 0o7777);
@@ -261,7 +263,7 @@ impl Snapshot {
     }
 }
 
-/// Other processes, and deadheat's own runs, keep files there.
+/// Whether `directory` is or contains a temporary directory, in which other processes and deadheat's own runs keep files.
 fn is_shared_directory(directory: &Path) -> bool {
     std::env::temp_dir().starts_with(directory)
         || ["/tmp", "/var/tmp"]
@@ -269,7 +271,7 @@ fn is_shared_directory(directory: &Path) -> bool {
             .any(|shared| Path::new(shared).starts_with(directory))
 }
 
-/// Gives a directory the entries that it had. The states of single paths come later in the order, and replace these.
+/// Adds the `changes` that give a directory the entries it had `then`. Recorded states of single paths are added later, and replace these.
 fn restore_listing(
     directory: &Path,
     then: &BTreeMap<OsString, bool>,

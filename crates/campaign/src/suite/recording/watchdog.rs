@@ -10,12 +10,12 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
 pub(super) struct Watchdog {
-    /// The directory of the invocations.
+    /// The directory in which each instrumented program records its invocation.
     directory: PathBuf,
-    /// The process from which those of the command descend.
+    /// The id of the process from which all processes of the test command descend.
     supervisor: u32,
     limit: Duration,
-    /// The directory's time of modification, and when that was first seen.
+    /// The last modification time of the invocations' directory, and when that value was first seen.
     latest: Cell<(Option<SystemTime>, Instant)>,
 }
 
@@ -29,7 +29,7 @@ impl Watchdog {
         }
     }
 
-    /// Kills a program if its time is over. The caller repeats this while the command runs.
+    /// Kills the youngest running program if none has started within the time limit. The caller repeats this while the command runs.
     pub fn check(&self) {
         let modified = self
             .directory
