@@ -1,4 +1,4 @@
-//! What the planner needs to know about runs, and what is kept of a search for the next one.
+//! Summarises runs for the planner, and stores the progress of a search so that a later one can continue it.
 
 pub mod cache;
 pub mod edge_codes;

@@ -45,17 +45,17 @@ pub struct Session<'a> {
     budget: Budget,
     shares: Shares,
     collector: Collector,
-    /// What the hunts so far spare the next one.
+    /// The results of this session's earlier hunts, which save the next hunt from repeating work.
     earlier: Arc<Earlier>,
     totals: Totals,
     unstored: Unstored,
     footprints: Footprints,
-    /// The notices that are stored with single hunts.
+    /// The notices that were already stored with individual hunts, and so are not stored again for the session.
     stored_notices: Vec<Notice>,
 }
 
 impl<'a> Session<'a> {
-    /// Starts the budget.
+    /// Creates a session and starts its time budget.
     pub fn start(options: &'a Options) -> Session<'a> {
         Session {
             options,
@@ -70,12 +70,12 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The budget, for a source that needs time itself.
+    /// The session's time budget, for a source that itself needs time to produce inputs.
     pub fn budget(&self) -> &Budget {
         &self.budget
     }
 
-    /// Hunts with the one input that the program has. If that hunt cannot start, its error is the session's.
+    /// Tests the program with its single input. If that hunt cannot start, the session returns its error.
     pub fn run_one(mut self, program: Program) -> Result<Hunt, HuntError> {
         let hunt = self.hunt(Task::new(program))?;
         let name = hunt.report.program.clone();
@@ -198,7 +198,8 @@ impl<'a> Session<'a> {
         Ok(hunt)
     }
 
-    /// Hunts from where an earlier hunt was cut. One that ends by itself leaves nothing in the cache, so the next one searches again.
+    /// Runs a hunt, continuing from where the cache says an earlier one was cut short. A hunt that ends by itself leaves nothing in the
+    /// cache, so the next one searches again.
     fn continue_hunt(&self, program: Program, options: &Options, input: Option<&Input>) -> Result<Hunt, HuntError> {
         let searches = options.extent == Extent::Hunt && options.effort != deadheat_planner::Effort::Quick;
         let mut continuation = match input.filter(|_| searches) {
@@ -331,7 +332,8 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Does some work. If a run in place has turned out to differ from a fresh process meanwhile, it is done again without stored results.
+/// Runs `work`. If a run in a reused process (in place) meanwhile proved to differ from a fresh process, runs `work` again without stored
+/// results.
 fn trusted(options: &Options, work: impl Fn(&Options) -> Result<Hunt, HuntError>) -> Result<Hunt, HuntError> {
     let was_trusted = in_place::difference().is_none();
     let hunt = work(options);
@@ -357,7 +359,7 @@ fn trusted(options: &Options, work: impl Fn(&Options) -> Result<Hunt, HuntError>
     Ok(hunt)
 }
 
-/// The notice of a cache that cannot be written. A store reports that by itself, also for the cache inside it.
+/// The notice that the user's cache directory cannot be written. A store reports its own write errors, including those of its cache.
 fn cache_notice(options: &Options, saved: std::io::Result<()>) -> Option<Notice> {
     let (directory, error) = options.cache.as_ref().zip(saved.err())?;
     Some(Notice::Text(format!(
@@ -367,7 +369,8 @@ fn cache_notice(options: &Options, saved: std::io::Result<()>) -> Option<Notice>
     )))
 }
 
-/// Among many inputs, one whose share ended before detection began counts as not hunted. It does not fail the session.
+/// Turns a hunt whose time ran out before detection began into an error, so that its input counts as untested. Among many inputs, this does
+/// not fail the session.
 fn unless_too_late(hunt: Hunt) -> Result<Hunt, HuntError> {
     match hunt.trouble {
         Some(Trouble::BudgetBeforeDetection) if hunt.report.count(Verdict::Real) == 0 => Err(HuntError::Spent),

@@ -13,7 +13,8 @@ use deadheat_wire::python::Label;
 use deadheat_wire::record::Notice;
 use std::collections::HashMap;
 
-/// The maximum number of memory granules that a first detection run flags for one signature.
+/// The maximum number of memory granules that a first detection run flags per signature (same threads, locksets, access kinds and later
+/// statement).
 const PER_SIGNATURE: u32 = 256;
 
 /// The number of accesses that the hybrid pass records if the reads-from pass follows: about a tenth of a second's worth.

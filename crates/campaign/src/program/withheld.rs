@@ -1,4 +1,4 @@
-//! Which values of environment variables may be stored, and what stands in for the others.
+//! Decides which values of environment variables may be stored, and what replaces the others.
 //!
 //! A value is kept if it is read by name, or if it was set for the test. Any other is *withheld*: only its name and its length
 //! are stored, because they decide the addresses on the stack and the work of code that walks `environ`. A stored input holds
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
-/// An environment as it is stored.
+/// A stored environment: the name and value of each variable, as bytes.
 pub type Environment = [(Vec<u8>, Vec<u8>)];
 
 /// The variables that the loader, the C library or deadheat read by name without a call of `getenv` that a run could record.
@@ -25,19 +25,19 @@ const READ_UNSEEN: &str = "\
     LANG LANGUAGE LC_ADDRESS LC_ALL LC_COLLATE LC_CTYPE LC_IDENTIFICATION LC_MEASUREMENT LC_MESSAGES LC_MONETARY LC_NAME \
     LC_NUMERIC LC_PAPER LC_TELEPHONE LC_TIME \
     DATEMSK GCONV_PATH HOSTALIASES LOCALDOMAIN LOCPATH NLSPATH POSIXLY_CORRECT RES_OPTIONS TZ TZDIR";
-/// A shorter value may be part of another by chance.
+/// The minimum length of a withheld value that is searched for inside other values. A shorter one may occur there by coincidence.
 const SHORTEST_COPIED: usize = 8;
-/// Each byte of a value that is not known.
+/// The byte that fills the placeholder for a withheld value that is not known.
 const FILLER: u8 = b'x';
 
-/// Whether this stands for a withheld value.
+/// Whether a stored value is the placeholder of NUL bytes for a withheld value.
 pub fn is_withheld(value: &[u8]) -> bool {
     value.first() == Some(&0)
 }
 
 /// Withholds the values that no run has asked for, unless they were set for the test.
 ///
-/// A variable was set for the test if deadheat's own environment, `inherited`, does not have it so. Such a value is still
+/// A variable counts as set for the test if deadheat's own environment, `inherited`, lacks it or has another value. Such a value is still
 /// withheld if it contains a withheld one, unless that is a part of `public`, the paths that are stored anyway.
 pub fn withhold(
     environment: &mut Environment,
@@ -79,7 +79,7 @@ pub fn current(name: &[u8]) -> Option<OsString> {
     std::env::var_os(OsStr::from_bytes(name))
 }
 
-/// A value of this length that stands for an unknown one.
+/// A placeholder of this length for a withheld value that is not known.
 pub fn filler(length: usize) -> OsString {
     OsString::from_vec(vec![FILLER; length])
 }

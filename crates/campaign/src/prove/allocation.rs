@@ -1,22 +1,22 @@
-//! Proves the candidates that detection saw unordered.
+//! Proves the race candidates whose accesses were unordered in a detection run.
 
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
 
-/// Where the runs of proofs end.
+/// The point at which the runs that prove race candidates stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProofEnd {
-    /// They end with the program.
+    /// Each run continues until the program ends.
     Whole,
-    /// They end when they have observed as many pairs as they are to prove. A candidate can have several pairs, so further runs are made
-    /// for the others.
+    /// Each run stops once it has observed as many access pairs as it has candidates to prove. One candidate can have several pairs, so
+    /// further runs are made for the candidates that were missed.
     Early {
-        /// The steps of a whole run, if one has ended.
+        /// The number of scheduling points in a complete run, if one has ended.
         whole_steps: Option<u64>,
     },
 }
 
-/// Proves the candidates that detection saw unordered, with one run for each schedule that showed some.
+/// Proves the race candidates whose accesses were unordered in a detection run, with one run for each schedule that showed some.
 pub fn prove_unordered(
     judge: Judge<'_>,
     cases: &mut [Case],

@@ -1,4 +1,4 @@
-//! The confidence of a warning, in the types of the report.
+//! Converts the static analysis's evidence for and against a warning to the types of the report.
 
 use deadheat_relay::program::subject::Subject;
 use deadheat_relay::warnings::evidence::{Doubt, Evidence};

@@ -14,7 +14,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// An annotated variable, or member of a struct.
+/// A variable or struct member with a `guarded_by` annotation, and the lock that it names.
 #[derive(Debug, PartialEq, Eq)]
 struct Annotation {
     structure: Option<String>,
@@ -22,7 +22,7 @@ struct Annotation {
     lock: String,
 }
 
-/// The locks that the program's source declares. Relative paths are tried in each of `directories`.
+/// The locks that the source's `guarded_by` annotations declare. Relative source paths are tried in each of `directories`.
 pub fn declared_locks(module: &Module, directories: &[PathBuf]) -> DeclaredLocks {
     let annotations = read_all(module, directories);
     let mut declared = DeclaredLocks::default();
@@ -155,7 +155,7 @@ fn annotations(text: &str) -> Vec<Annotation> {
     found
 }
 
-/// `pt_guarded_by` is about what a pointer leads to, and does not count.
+/// Whether a token is a `guarded_by` attribute or macro. `pt_guarded_by` protects a pointer's target, and does not count.
 fn is_annotation(word: &str) -> bool {
     let word = word.trim_matches('_').to_ascii_lowercase();
     word.ends_with("guarded_by") && !word.ends_with("pt_guarded_by")

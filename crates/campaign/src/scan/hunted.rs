@@ -22,7 +22,7 @@ pub fn findings(directory: &Path) -> Result<Vec<Finding>, StoreError> {
     Store::read(directory)?.all_findings()
 }
 
-/// A source line, by the name of its file without the directory.
+/// Identifies a source line by its number and the name of its file without the directory.
 fn line_of(file: &str, line: u32) -> (&str, u32) {
     (file.rsplit('/').next().unwrap_or(file), line)
 }
@@ -96,7 +96,7 @@ impl<'a> Index<'a> {
         if exact.is_empty() { others } else { exact }
     }
 
-    /// The indirect calls in a frame.
+    /// The indirect call instructions on the source line of a stack frame.
     fn indirect_calls(&self, frame: &'a Frame) -> impl Iterator<Item = Site> {
         self.on_line(&frame.file, frame.line).iter().copied().filter(|site| {
             let instruction = &self.module.functions[site.function as usize].instructions[site.instruction as usize];
@@ -111,7 +111,7 @@ impl<'a> Index<'a> {
     }
 }
 
-/// Puts findings in terms of a program's instructions.
+/// Maps findings to the program's IR: proven races, tested hand-offs, targets of indirect calls, and thread counts.
 pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
     let mut observed = Observed::default();
     let accesses: Vec<&Access> = findings.iter().flat_map(|finding| &finding.accesses).collect();
@@ -152,7 +152,7 @@ pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
     observed
 }
 
-/// Says how much of a store applies to the program.
+/// The notice that reports how many of a store's findings apply to the scanned program.
 pub fn notice(findings: &[Finding], observed: &Observed) -> Notice {
     confidence::hunts_used(
         findings.len(),

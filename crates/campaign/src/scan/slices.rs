@@ -1,4 +1,4 @@
-//! The files of a scan that is split into slices, each of which is analysed with a common core.
+//! Lists the files of a static scan that is split into slices. Each slice is analysed together with a common core of files.
 
 use super::{Linked, ReadOptions, link};
 use deadheat_bitcode::{ReadError, compile_database, pieces};
@@ -9,21 +9,22 @@ use std::path::{Path, PathBuf};
 /// Every file that a scan names: objects, bitcode and programs, and the sources of compile databases.
 #[derive(Debug, Default)]
 pub struct Files {
-    /// Those of the core, sorted.
+    /// The files of the core, which is analysed with every slice, sorted.
     pub core: Vec<PathBuf>,
-    /// The others, sorted.
+    /// The files outside the core, sorted.
     pub others: Vec<PathBuf>,
-    /// Those of all these that a database compiles.
+    /// The files, inside or outside the core, that are sources in a compile database.
     sources: HashSet<PathBuf>,
 }
 
-/// The same for every way to write a path.
+/// The canonical form of a path, or the path itself if it cannot be resolved.
 fn resolved(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.into())
 }
 
 impl Files {
-    /// A path of the core stands for the sources of the databases below it. If there are none, it is an input too.
+    /// Lists the files of a scan. A path in `core` selects the compile databases' sources below it; if there are none, it is an input
+    /// itself.
     pub fn list(inputs: &[PathBuf], databases: &[PathBuf], core: &[PathBuf]) -> Result<Files, ReadError> {
         let mut sources = HashSet::new();
         for database in databases {
@@ -44,7 +45,7 @@ impl Files {
         Ok(Files { core, others, sources })
     }
 
-    /// Reads the core and the other files, and joins them.
+    /// Reads the core and the other files, and links them into one module.
     pub fn read(&self, databases: &[PathBuf], options: &ReadOptions) -> Result<Linked, ReadError> {
         let all: BTreeSet<&PathBuf> = self.core.iter().chain(&self.others).collect();
         let inputs = all.iter().filter(|file| !self.sources.contains(**file));
@@ -56,7 +57,7 @@ impl Files {
     }
 }
 
-/// Whether a module defines a function that this name of `--entry` stands for.
+/// Whether a module defines a function that matches a value of `--entry`, which is a name or a prefix followed by `*`.
 pub fn has_entry(module: &Module, entry: &str) -> bool {
     let mut names = module.functions().map(|(function, _)| module.function_name(function));
     match entry.strip_suffix('*') {

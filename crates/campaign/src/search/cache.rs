@@ -1,4 +1,4 @@
-//! What searches keep for the next run: a directory with one file for each test.
+//! The cache of search results for later invocations: a directory with one file for each test.
 //!
 //! A file has names and hashes, and no values of environment variables, arguments or files, so CI can save the directory. Shards
 //! merge their caches by copying the files. A file that is damaged or of another version is ignored.
@@ -16,55 +16,55 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 
-/// The directory's default name inside a store.
+/// The default name of the cache directory inside a store.
 pub const DIRECTORY: &str = "coverage";
-/// The most bytes of an entry after decompression.
+/// The maximum size of a cache entry after decompression.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// What is known about one test or hunt.
+/// The cached result and progress of the search of one test or hunt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Entry {
     /// A hash of deadheat's version and of the options that decide what is searched.
     pub settings: String,
-    /// What the runs depended on, if that is known. Otherwise only the share is kept.
+    /// The code, files and variables that the runs depended on. If that is not known, only `share` is kept of the search.
     pub footprint: Option<Footprint>,
-    /// The [shape](super::summary::shape) of the first run.
+    /// The [shape](super::summary::shape) of the first run: a hash of its thread switches.
     pub first_run: Option<u64>,
-    /// The hashes of the functions at its edges.
+    /// For each synchronisation edge of the search, the hash of the functions on its stack.
     pub functions: Vec<u64>,
-    /// The result, if a later run may reuse it.
+    /// The result of a search without findings, if a later invocation may reuse it.
     pub clean: Option<Clean>,
-    /// The share of a search that has used it or finished, and has no such result. The same share shows its findings again.
+    /// The work budget of a search that used it up or finished, but has no `clean` result. The same budget shows its findings again.
     pub share: Option<Cost>,
-    /// The number of tests that shared the price.
+    /// The number of tests that shared the suite's default budget.
     #[serde(default)]
     pub selected: usize,
-    /// A hash of the executable. The journal has addresses in it.
+    /// A hash of the executable. The journal contains addresses, so it is valid only for this build.
     pub build: u64,
-    /// How far the search came.
+    /// The results of the schedules that were already run, from which the search can continue.
     #[serde(skip)]
     pub journal: Option<Journal>,
 }
 
-/// A search without findings that was complete, or has had its share of a price.
+/// The result of a search without findings that was complete, or that used up its share of the suite's default budget.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Clean {
-    /// Its figures.
+    /// The statistics of the search.
     pub search: Search,
-    /// Its candidates, and how many of them it has settled.
+    /// The number of candidates, and how many of them the search resolved.
     #[serde(default)]
     pub candidates: (u32, u32),
-    /// What its exhaustive search has covered.
+    /// The coverage of the exhaustive search, if there was one.
     pub executions: Option<deadheat_report::executions::Executions>,
     /// The kinds of search that had to stay off.
     pub disabled: Vec<DisabledSearch>,
-    /// Its effort.
+    /// The effort level with which the search ran.
     pub effort: Effort,
-    /// What it has left; nothing if it was complete.
+    /// The work that the search left undone; empty if it was complete.
     pub remaining: Vec<Remaining>,
 }
 
-/// See the module.
+/// A directory that caches the result and progress of each test's search, one file for each test.
 #[derive(Clone, Debug)]
 pub struct Cache {
     directory: PathBuf,
@@ -95,7 +95,7 @@ impl Cache {
         })
     }
 
-    /// Replaces the entry with this name. It is not synced: the checksum shows a file that a crash has cut.
+    /// Replaces the entry with this name. The file is not synced, since its checksum reveals truncation by a crash.
     pub fn save(&self, name: &str, entry: &Entry) -> io::Result<()> {
         let mut bytes = serde_json::to_vec(entry)?;
         bytes.push(b'\n');

@@ -1,4 +1,4 @@
-//! Finds out whose code an edge is in, and which functions are on its stack.
+//! Classifies the code at a synchronisation edge (the program's or a runtime's), and hashes the functions on its stack.
 
 use super::roles;
 use crate::findings::describe::Names;
@@ -14,16 +14,16 @@ use deadheat_wire::record::Step;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-/// The codes that are known, by the files that a process has loaded and by location. The tests of a suite share it.
+/// A cache of the code descriptions of synchronisation edges, keyed by loaded files and location. The tests of a suite share it.
 #[derive(Debug, Default)]
 pub struct EdgeCodes<'a> {
     known: Mutex<HashMap<(u64, u64), EdgeCode>>,
-    /// Without them, the codes have no hash of their functions.
+    /// The source of function hashes. Without it, an `EdgeCode` has no hash of the functions on its stack.
     footprints: Option<&'a Footprints>,
 }
 
 impl<'a> EdgeCodes<'a> {
-    /// Codes that tell when a function has changed.
+    /// Creates a cache whose entries include function hashes, so that changes to the code at an edge can be detected.
     pub fn with_functions(footprints: &'a Footprints) -> EdgeCodes<'a> {
         EdgeCodes {
             known: Mutex::default(),
@@ -43,7 +43,7 @@ impl<'a> EdgeCodes<'a> {
         hash.number()
     }
 
-    /// The code of each location that has an edge in this run.
+    /// Describes the code at each location that has a synchronisation edge in this run.
     pub fn of(&self, records: &Records, sites: &SiteIndex) -> Vec<(u64, EdgeCode)> {
         // Holding the lock keeps two threads from reading the same debug information.
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
@@ -74,7 +74,7 @@ impl<'a> EdgeCodes<'a> {
     }
 }
 
-/// The origin of a stack, innermost frame first.
+/// Classifies a stack (innermost frame first) as the program's code, a runtime's or harness's, or a neutral reference count operation.
 fn origin(frames: &[Frame]) -> Origin {
     match () {
         () if roles::is_neutral(frames) => Origin::Neutral,
@@ -85,7 +85,7 @@ fn origin(frames: &[Frame]) -> Origin {
     }
 }
 
-/// Whether a step of a run's process is the work of a test harness or of a standard library for itself, and so explains no failure.
+/// Whether a step is internal work of a test harness or a standard library, and so cannot explain a failure.
 pub fn is_harness(sites: &SiteIndex, run: &Run, process: usize, step: &Step) -> bool {
     let context = Context::of(&run.records, process);
     let frames = Names::new(sites).of(&context).stack(&step.stack, step.access.is_some());

@@ -1,46 +1,47 @@
 //! The results of a search's schedules, with which a later hunt continues it.
 //!
-//! The planner is deterministic, so it hands out the same schedules again. The result of one that changed nothing but the planner's
-//! state is taken from the journal. One that showed a candidate or a failure runs again, so every finding is proven in this hunt.
+//! The planner is deterministic, so it produces the same schedules again. If a schedule changed nothing but the planner's state, its result
+//! is taken from the journal. One that showed a candidate or a failure runs again, so every finding is proven in this hunt.
 
 use deadheat_planner::{Cost, EdgeClass, EdgeCode, Observation};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashSet};
 
-/// The most bytes of results that a journal keeps. A longer search continues from there.
+/// The maximum size of the results that a journal keeps. A longer search is continued from the last result that fitted.
 const MAX_BYTES: usize = 32 << 20;
 
 /// The result of a schedule that need not run again.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Uneventful {
-    /// What the planner was given.
+    /// The observation that was passed to the planner for this schedule.
     pub observation: Observation,
-    /// The conflicts that it flagged.
+    /// The possible races that the run flagged, each identifying a statement at a memory granule.
     pub suspicions: Vec<u64>,
 }
 
-/// See the module.
+/// The recorded results of a search's schedules, with which a later hunt continues the search without running them again.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Journal {
-    /// The edges by location, with the class that each had when it was first seen.
+    /// The synchronisation edges by location, with the class that each had when it was first seen.
     pub edges: BTreeMap<u64, (EdgeCode, EdgeClass)>,
-    /// The exhaustive search, which is stored as it stands and not replayed, and its cost so far.
+    /// The state of the exhaustive search, which is stored directly instead of being replayed, and its cost so far.
     pub explorer: Option<(deadheat_dpor::Explorer, Cost)>,
-    /// The hashes of the plans that must run again, in their order.
+    /// The hashes of the plans that must run again because their runs showed something, in their original order.
     eventful: Vec<u64>,
-    /// For each other plan, how many of those came before it, and its encoded [`Uneventful`].
+    /// For each plan that need not run again, the number of `eventful` plans before it and its encoded [`Uneventful`].
     results: BTreeMap<u64, (usize, Vec<u8>)>,
     bytes: usize,
-    /// The plans that this hunt has asked for, and how many of the first eventful ones are among them.
+    /// The plans that this hunt has looked up, and the length of the prefix of `eventful` that is among them.
     #[serde(skip)]
     asked: (HashSet<u64>, usize),
-    /// The results of earlier hunts that this one has used.
+    /// The number of results of earlier hunts that this hunt has reused.
     #[serde(skip)]
     pub recalled: u32,
 }
 
 impl Journal {
-    /// The result of a plan. It holds only after the runs that came before it and showed something, since it may show the same.
+    /// The recorded result of a plan. It is valid only once the earlier plans that showed something have been repeated, since this plan may
+    /// show the same.
     pub fn recall(&mut self, plan: u64) -> Option<Uneventful> {
         let (asked, repeated) = &mut self.asked;
         let is_new = asked.insert(plan);
@@ -52,7 +53,7 @@ impl Journal {
         postcard::from_bytes(bytes).ok()
     }
 
-    /// Adds a schedule, with its result unless it must run again.
+    /// Records a schedule's plan with its result, or with `None` if it must run again.
     pub fn record(&mut self, plan: u64, result: Option<&Uneventful>) {
         if self.bytes > MAX_BYTES || result.is_some() && self.results.contains_key(&plan) {
             return;

@@ -1,13 +1,13 @@
-//! Recognises the parts of standard libraries that the exhaustive search takes as one event or as none, by their call stacks.
+//! Recognises standard library operations by their call stacks, so that the exhaustive search treats each as one event or ignores it.
 //!
-//! An operation that is not recognised is an event as it stands. That is always correct, and only costs executions.
+//! An operation that is not recognised is a separate event. That is always correct, and only costs more executions.
 
 use deadheat_model::Known;
 use deadheat_model::SiteKind::{self, AtomicCompareExchange, AtomicLoad, AtomicUpdate, Fence, WeakExchange};
 use deadheat_model::execution::{Primitive, Role};
 use deadheat_report::finding::Frame;
 
-/// The thread-local variable in which its test harness captures output.
+/// The type of the thread-local variable in which Rust's test harness captures output.
 const RUST_OUTPUT_CAPTURE: &str =
     "Cell<core::option::Option<alloc::sync::Arc<std::sync::poison::mutex::Mutex<alloc::vec::Vec<u8";
 
@@ -36,7 +36,7 @@ fn is_wrapper(frame: &Frame) -> bool {
     Known::AtomicWrapper.is_in(&frame.file) || name(frame).starts_with("__libcpp_atomic_refcount")
 }
 
-/// The role of an atomic operation, or of another call if it has no `kind`. `frames` begin with the innermost.
+/// Decides how the exhaustive search treats an atomic operation, or another call if `kind` is `None`. `frames` begin with the innermost.
 pub fn role(kind: Option<SiteKind>, size: u8, frames: &[Frame]) -> Role {
     let is_library = |frame: &&Frame| frame.of_system() && !Known::RustCaller.is(&name(frame));
     let library = &frames[..frames.iter().take_while(is_library).count()];
@@ -65,7 +65,8 @@ pub fn role(kind: Option<SiteKind>, size: u8, frames: &[Frame]) -> Role {
     }
 }
 
-/// Whether an operation adds a reference for a thread that has one, or loads a count before the update that decides about it.
+/// Whether an operation increments a reference count for a thread that already holds a reference, or only loads the count before the
+/// deciding update.
 pub fn is_neutral(frames: &[Frame]) -> bool {
     let is_in = |at: usize, function: &str| {
         let frame = frames
@@ -79,7 +80,7 @@ pub fn is_neutral(frames: &[Frame]) -> bool {
         || role(Some(AtomicUpdate), 0, frames) == Role::Retain
 }
 
-/// Whether an update gives up a reference.
+/// Whether the atomic update with this stack decrements a reference count.
 pub fn is_release(frames: &[Frame]) -> bool {
     matches!(role(Some(AtomicUpdate), 0, frames), Role::Release(_))
 }
@@ -89,7 +90,7 @@ pub fn is_try_lock(frames: &[Frame]) -> bool {
     frames.iter().any(|frame| Known::TryLock.is_in(&name(frame)))
 }
 
-/// What the innermost drop glue drops.
+/// The name of the innermost drop glue function on the stack, which contains the dropped type; empty if there is none.
 fn dropped(frames: &[Frame]) -> &str {
     let glue = frames
         .iter()
@@ -174,13 +175,14 @@ fn arc(kind: Option<SiteKind>, own: &[Frame]) -> Option<Role> {
     }
 }
 
-/// libstdc++'s `notify` checks a count of waiters. It relies on the futex call of each waiter to order that, as the runtime does.
+/// Recognises the load of the waiter count in libstdc++'s `notify`. That code relies on each waiter's futex call to order the load, as
+/// deadheat's runtime does.
 fn waiter_count(kind: Option<SiteKind>, first: &Frame) -> Option<Role> {
     let is_check = kind == Some(AtomicLoad) && first.file.ends_with("/atomic_wait.h") && name(first) == "_M_waiting";
     is_check.then_some(Role::Strict)
 }
 
-/// The counts of a `shared_ptr` in libstdc++ and in libc++, where they start at 0.
+/// Recognises the reference count operations of `shared_ptr` in libstdc++ and in libc++, whose counts start at 0.
 fn shared_pointer(kind: Option<SiteKind>, first: &Frame) -> Option<Role> {
     match (name(first).as_str(), kind?) {
         _ if !first.file.contains("shared_ptr") && !first.file.contains("shared_count") => None,

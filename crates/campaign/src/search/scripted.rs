@@ -1,4 +1,4 @@
-//! The runs of the exhaustive search, which follow a script.
+//! Makes the runs of the exhaustive search, each of which follows a script of scheduling decisions.
 
 use super::roles::role;
 use crate::findings::describe::Names;
@@ -17,8 +17,8 @@ use deadheat_wire::weak::{Choices, Weak};
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The plan that such runs share. The search itself keeps to `tso`, whose store buffers in the runtime allow only some orders of each
-/// execution.
+/// The base plan for all runs of the exhaustive search. For `tso` the runs use the C11 model and the search itself enforces `tso`, because
+/// the runtime's store buffers allow only some orders of each execution.
 pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
     // That layer records the time slices.
     let search = Search {
@@ -41,7 +41,7 @@ pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
     plan
 }
 
-/// The run of a job, with the plan that repeats it without a script.
+/// Runs one job of the exhaustive search with race detection. The returned `Detection` has a plan that repeats the run without a script.
 pub fn run(
     executor: Executor<'_>,
     usual: &Plan,
@@ -71,7 +71,7 @@ pub fn run(
     Ok((detection, expansion))
 }
 
-/// Describes the keys that were new to a run. `describe` can ask for the frames of each.
+/// Calls `describe` for each operation key that the run's script did not know. `describe` can request the operation's stack frames.
 fn new_keys<T>(
     run: &Run,
     sites: &SiteIndex,
@@ -87,7 +87,7 @@ fn new_keys<T>(
         .collect()
 }
 
-/// The roles of the keys that were new to a run. `known` has those of its batch.
+/// Classifies the operations whose keys the run's script did not know. `known` caches the roles across the runs of a batch.
 pub fn new_roles(run: &Run, sites: &SiteIndex, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
     new_keys(run, sites, |new, frames| {
         *known
@@ -96,8 +96,9 @@ pub fn new_roles(run: &Run, sites: &SiteIndex, known: &mut HashMap<u32, Role>) -
     })
 }
 
-/// The same, each with a hash of its innermost statements outside of standard libraries. Unlike a key, that is the same for all callers
-/// of a function. It takes two statements, since the first may be in a wrapper of atomic operations.
+/// Classifies the operations whose keys the run's script did not know, and hashes the two innermost statements of each outside standard
+/// libraries. Unlike a key, that hash is the same for all callers of a function. Two are needed since the first may be in a wrapper of
+/// atomic operations.
 pub fn new_roles_and_statements(run: &Run, sites: &SiteIndex) -> Vec<(u32, (Role, u64))> {
     new_keys(run, sites, |new, frames| {
         let (frames, mut hasher) = (frames(), DefaultHasher::new());

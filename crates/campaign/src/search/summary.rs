@@ -6,7 +6,7 @@ use deadheat_planner::policies::thread_steps;
 use deadheat_planner::{RunEnd, RunSummary};
 use deadheat_wire::plan::ProcessName;
 
-/// A hash of the steps at which a run's threads took turns. Its schedule hash has the numbers of sites too, which change with any function.
+/// A hash of a run's thread switches and step count. Unlike the schedule hash, it omits site numbers, which change with any function.
 pub fn shape(run: &Run) -> u64 {
     let switches = &run.records.switches;
     let mut hash = Fnv::default();

@@ -3,10 +3,10 @@
 use deadheat_model::SiteId;
 use deadheat_wire::plan::Targets;
 
-/// The most statements of candidates that are watched.
+/// The maximum number of statements of race candidates that are made scheduling points.
 const MAX_STATEMENTS: usize = 256;
 
-/// The statements of the first candidates, up to the limit.
+/// Selects the statements of the first candidates, up to `MAX_STATEMENTS`, and all atomic operations as scheduling points.
 pub fn watched<'a>(candidates: impl IntoIterator<Item = &'a Targets>) -> Targets {
     let mut sites: Vec<SiteId> = Vec::new();
     for targets in candidates {
@@ -18,7 +18,7 @@ pub fn watched<'a>(candidates: impl IntoIterator<Item = &'a Targets>) -> Targets
     all_of(sites)
 }
 
-/// These statements and all atomic operations.
+/// Selects these statements and all atomic operations as scheduling points.
 pub fn all_of(mut sites: Vec<SiteId>) -> Targets {
     sites.sort_unstable();
     sites.dedup();

@@ -12,16 +12,16 @@ use deadheat_model::Evidence;
 use deadheat_planner::BATCH;
 use deadheat_wire::plan::{Plan, Targets};
 
-/// See the module.
+/// Proves the races that a weak-memory run has shown, using as few stale reads as possible.
 pub struct WeakProofs<'a> {
-    /// Makes the runs.
+    /// The judge that makes and evaluates the runs of the proofs.
     pub judge: Judge<'a>,
-    /// What detection has found without stale reads.
+    /// The results of race detection without stale reads.
     pub phase: &'a PhaseOne,
 }
 
 impl WeakProofs<'_> {
-    /// The races that the run left unordered.
+    /// The race candidates whose accesses were unordered in this weak-memory run.
     pub fn races(&self, detection: &Detection) -> Vec<Candidate> {
         let mut candidates = Candidates::default();
         for listing in &detection.listings {
@@ -31,7 +31,7 @@ impl WeakProofs<'_> {
         precise.collect()
     }
 
-    /// Tries to prove one of those races.
+    /// Tries to prove a race candidate that the weak-memory run of `detection` has shown.
     pub fn prove(&self, candidate: &Candidate, detection: &Detection) -> Result<Case, RunError> {
         let mut case = Case::new(candidate.targets.clone());
         case.shown = match self.phase.sites.unordered_proves() {
@@ -49,7 +49,7 @@ impl WeakProofs<'_> {
         Ok(case)
     }
 
-    /// The detection run again, with the fewest stale reads that leave the accesses unordered.
+    /// Proves a race by repeating the detection run with the fewest stale reads that leave the accesses unordered.
     fn unordered(&self, case: &Case, detection: &Detection) -> Result<Option<Proof>, RunError> {
         let plan = self
             .judge
@@ -75,7 +75,7 @@ impl WeakProofs<'_> {
         Ok(proof)
     }
 
-    /// A directed run in which stale reads let both threads stand at their accesses.
+    /// Proves a race by a directed run in which stale reads let both threads be paused at their accesses at the same time.
     fn meeting(&self, case: &Case, detection: &Detection) -> Result<Option<Proof>, RunError> {
         let targets = Targets {
             unordered: false,
@@ -99,7 +99,7 @@ impl WeakProofs<'_> {
     }
 }
 
-/// Whether x86-64 can show this run.
+/// Whether the memory behaviour of this run is possible on x86-64.
 pub fn is_on_x86(run: &Run) -> bool {
     run.records.weak.as_ref().is_none_or(|weak| weak.on_x86)
 }

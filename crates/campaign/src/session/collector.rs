@@ -16,10 +16,10 @@ pub struct Collector {
     begun: Instant,
     suppressions: Arc<Suppressions>,
     baseline: Option<Arc<Baseline>>,
-    /// The verdict that ends the session, if any does.
+    /// The lowest verdict at which a finding ends the session under `--fail-fast`; `None` without that option.
     ends_at: Option<Verdict>,
     has_enough: AtomicBool,
-    /// Whether the next proof is to be printed.
+    /// Whether the next proven finding is to be printed at once.
     announce: AtomicBool,
 }
 
@@ -36,8 +36,8 @@ impl Collector {
         }
     }
 
-    /// Hands over findings that were just proven. Suspected, timing, suppressed and repeated ones are ignored. The iterator is
-    /// advanced only while the result matters, so it may symbolise lazily.
+    /// Receives findings that were just proven. Suspected, timing, suppressed and repeated ones are ignored. The iterator is advanced only
+    /// while the result matters, so it may symbolise lazily.
     pub fn proven<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>, progress: &Progress) {
         // Whether a finding is new is known only when its hunt has ended and its entries are grouped.
         if self.baseline.is_some() {
@@ -59,7 +59,7 @@ impl Collector {
         }
     }
 
-    /// Hands over findings that may come from the store. They can end the session, and are not announced.
+    /// Receives findings that may come from the store. They can end the session under `--fail-fast`, but are not printed.
     pub fn known(&self, findings: &[Finding]) {
         let Some(verdict) = self.ends_at else { return };
         let new = match &self.baseline {

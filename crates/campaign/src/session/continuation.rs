@@ -1,4 +1,4 @@
-//! Takes a search up where the cache has it, and puts the result back.
+//! Resumes a search from its cached state, and saves the new state to the cache.
 
 use super::hunt::Searched;
 use crate::program::footprint::{Footprint, Footprints};
@@ -9,7 +9,7 @@ use deadheat_planner::{Cost, Effort};
 use std::collections::HashSet;
 use std::io;
 
-/// The cache's entry of one test or hunt.
+/// Loads, validates and saves the cache entry of one test or hunt.
 #[derive(Clone, Debug)]
 pub(super) struct Continuation {
     cache: Cache,
@@ -17,20 +17,20 @@ pub(super) struct Continuation {
     settings: String,
     /// The hash of the executable.
     build: u64,
-    /// The stored entry, if it still holds.
+    /// The stored cache entry, if it is still valid.
     entry: Option<Entry>,
-    /// The cache had an entry that no longer holds.
+    /// Whether the cache had an entry that is no longer valid.
     pub has_changed: bool,
-    /// The number of tests in this run.
+    /// The number of tests that are selected in this invocation.
     pub selected: usize,
-    /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges that the stored search knew, whether or not it holds.
+    /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges in the stored search, even if its entry is invalid.
     pub earlier_functions: HashSet<u64>,
-    /// The footprint and the shape of a first run that had its own stage.
+    /// The footprint and the hash of the thread switches of the first run, if that was made separately from the hunt.
     first_run: (Option<Footprint>, Option<u64>),
 }
 
 impl Continuation {
-    /// One that starts from nothing, and replaces the entry with this name.
+    /// Creates a continuation without loaded state. Saving it replaces the cache entry with this name.
     pub fn new(cache: Cache, name: String, settings: String, build: u64) -> Continuation {
         Continuation {
             cache,
@@ -58,7 +58,7 @@ impl Continuation {
         self.has_changed &= self.entry.is_none();
     }
 
-    /// Drops the entry unless the first run is the one that it knows. That catches changes which the footprint cannot see.
+    /// Drops the cache entry unless the first run matches the stored one. That catches changes which the footprint cannot detect.
     pub fn check_first_run(&mut self, footprint: Option<Footprint>, schedule: Option<u64>) {
         let differs = |entry: &mut Entry| {
             let is_covered = |known: &Footprint| footprint.as_ref().is_some_and(|now| known.covers(now));
@@ -68,8 +68,8 @@ impl Continuation {
         self.first_run = (footprint, schedule);
     }
 
-    /// Drops the stored result unless it is at least what this effort asks for. A test without a price needs a complete one,
-    /// and so does one that shares the price with fewer tests than before, since it can get more of the pool.
+    /// Drops the stored result unless it satisfies this effort. A test that is not limited by the suite's default budget needs a complete
+    /// result. So does one that shares that budget with fewer tests than before, since it can get more of the common pool.
     pub fn require(&mut self, effort: Effort, has_price: bool) {
         let is_among_fewer = self.entry.as_ref().is_some_and(|entry| self.selected < entry.selected);
         let suffices = |clean: &Clean| {
@@ -81,23 +81,24 @@ impl Continuation {
             .for_each(|entry| drop(entry.clean.take_if(|clean| !suffices(clean))));
     }
 
-    /// The search that need not be repeated.
+    /// The cached result of a search without findings, which need not be repeated.
     pub fn clean(&self) -> Option<&Clean> {
         self.entry.as_ref()?.clean.as_ref()
     }
 
-    /// The share with which the stored search has shown its findings.
+    /// The work budget with which the stored search showed its findings.
     pub fn share(&self) -> Option<Cost> {
         self.entry.as_ref()?.share
     }
 
-    /// The search to continue. It has addresses, so it holds for one build only.
+    /// Takes the journal of the search to continue. A journal contains addresses, so it is empty unless the build is the same.
     pub fn take_journal(&mut self) -> Journal {
         let entry = self.entry.as_mut().filter(|entry| entry.build == self.build);
         entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
     }
 
-    /// Stores a `clean` search and the journal. Without a footprint neither can be trusted later, but the same share still gives the same search.
+    /// Stores the result of a search without findings (`clean`) and the journal. Without a footprint neither can be trusted later, so only
+    /// the work budget is stored, which still gives the same search.
     pub fn save(
         &self,
         searched: &mut Searched,

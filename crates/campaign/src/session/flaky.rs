@@ -1,7 +1,7 @@
 //! Finds out what the failure of a flaky test depends on, by varying one thing at a time.
 //!
-//! Random numbers and the time of day are varied under the default schedule. Schedules and stalls are those of an ordinary hunt, which
-//! keeps the other two fixed.
+//! Random numbers and the time of day are varied under the default schedule. Schedules and stalls are varied by a normal hunt, which keeps
+//! random numbers and the time fixed.
 
 mod times;
 
@@ -25,19 +25,19 @@ use deadheat_wire::plan::Plan;
 use regex_lite::Regex;
 use std::time::{Duration, Instant};
 
-/// The runs of each experiment. They show a failure of one run in 300 with a probability of over 99 %.
+/// The number of runs in each experiment. They show a failure that occurs once in 300 runs with a probability of over 99 %.
 const RUNS: u32 = 1500;
-/// The different failures after which an experiment ends, if none matches the user's message.
+/// The number of distinct failures that an experiment records if none matches the user's message.
 const MAX_FAILURES: usize = 3;
 
-/// What the user asks.
+/// The user's settings for diagnosing a flaky test.
 #[derive(Clone, Debug)]
 pub struct Question {
     /// A pattern for the output of the failure that the user has seen.
     pub message: Option<Regex>,
-    /// The most runs without deadheat's scheduler.
+    /// The maximum number of native runs, without deadheat's scheduler.
     pub native_runs: u32,
-    /// The time for everything.
+    /// The time budget for the whole diagnosis.
     pub budget: Duration,
 }
 
@@ -47,11 +47,11 @@ struct Lab<'a> {
     stage: Stage,
     input: Input,
     result: Flakiness,
-    /// The ends of the failures that experiments have found.
+    /// The distinct, reproduced failures that the experiments have found.
     ends: Vec<BadEnd>,
 }
 
-/// Examines the test of a suite that has only one.
+/// Diagnoses why a test is flaky. `suite` must contain only that test.
 pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> Result<(Hunt, Flakiness), HuntError> {
     let (begun, test) = (Instant::now(), &suite.tests[0]);
     test.program.check()?;
@@ -123,7 +123,7 @@ impl Lab<'_> {
         Some(self.question.message.as_ref()?).map(|message| texts.iter().any(|text| message.is_match(text)))
     }
 
-    /// How a run fails. One that its own limit has stopped hangs.
+    /// The failure of a run, if any. A run that was stopped by its own limit, and not by the budget, counts as a hang.
     fn failure(&self, run: &Run) -> Option<Harm> {
         let outcome = Outcome::of(run);
         let hang = || Harm {
@@ -135,13 +135,13 @@ impl Lab<'_> {
             .or_else(|| (outcome.inconclusive() && !self.stage.stopped()).then(hang))
     }
 
-    /// Gives the next runs their share of the budget.
+    /// Sets the deadline of the next series of runs to a fixed fraction of the budget.
     fn begin_share(&self) {
         self.stage
             .set_deadline(Instant::now().checked_add(self.question.budget / SMALL_PART));
     }
 
-    /// The next runs of a series. Those that the budget has cut are left out.
+    /// Makes the next batch of a series of `all` runs, starting at number `first`. Runs that the budget cut short are left out.
     fn batch(
         &self,
         first: u32,
@@ -178,7 +178,7 @@ impl Lab<'_> {
         Ok(())
     }
 
-    /// Makes runs with these plans until one fails twice, with the user's message if there is one.
+    /// Runs one experiment: makes up to `all` runs until a failure is reproduced that matches the user's message, if there is one.
     fn vary(&mut self, factor: Factor, all: u32, plan: &(dyn Fn(u32) -> Plan + Sync)) -> Result<(), RunError> {
         self.begin_share();
         if factor == Factor::Nothing {
@@ -226,7 +226,7 @@ impl Lab<'_> {
         Ok(())
     }
 
-    /// Adds the failures of the hunt. A race that has made no run fail is none.
+    /// Adds the failures that the hunt found to the result. A race that made no run fail is left out.
     fn take_in(&mut self, hunt: &Hunt) -> Result<(), RunError> {
         self.stage.set_deadline(None);
         for finding in hunt.report.groups().iter().map(|group| group.main()) {

@@ -1,7 +1,7 @@
-//! Generated tests. In an ordinary run such a test only describes itself; its scenarios are then searched here.
+//! Searches generated tests. In a normal run such a test only describes its operations; its scenarios (concurrent calls) are searched here.
 //!
-//! The search of a scenario is cheap and proves nothing. When a run shows something, the scenario is shrunk, and an ordinary hunt follows
-//! that lead. The scenario is a part of the plan, so findings belong to the test's own input, and replay like any other.
+//! The search of a scenario is cheap and proves nothing. When a run shows a possible bug (a *lead*), the scenario is shrunk, and a normal
+//! hunt tries to prove it. The scenario is a part of the plan, so findings belong to the test's own input, and replay like any other.
 
 mod blocking;
 mod driver;
@@ -22,10 +22,10 @@ use deadheat_wire::scenario::{self, Values};
 use driver::Driver;
 use std::time::{Duration, Instant};
 
-/// The limit of one run of a scenario, unless the user gives one.
+/// The time limit of one run of a scenario, unless the user gives one.
 const RUN_LIMIT: Duration = Duration::from_secs(20);
 
-/// Hunts in one program with one input, and then in the scenarios of its generated tests.
+/// Tests one program with one input, and then the scenarios of its generated tests.
 pub(super) fn hunt(
     program: Program,
     options: &Options,

@@ -3,14 +3,14 @@
 use deadheat_schedule::Rng;
 
 const SECOND: u64 = 1_000_000_000;
-/// 2024-01-01 in UTC, and the seconds of the four years that follow it.
+/// The earliest simulated start time: 2024-01-01 UTC, in seconds since the epoch. `SPAN` is the four years that follow it.
 const FIRST: u64 = 1_704_067_200;
 const SPAN: u64 = 1461 * 86_400;
-/// A second, a minute, an hour and a day.
+/// The clock periods whose boundaries runs are made to cross, in seconds: a second, a minute, an hour and a day.
 const PERIODS: [u64; 4] = [1, 60, 3600, 86_400];
 
-/// The start of a run, in nanoseconds since the epoch. Every second one is shortly before the end of a period, so that the test
-/// crosses it; the others are anywhere in four years.
+/// The simulated start time of a run, in nanoseconds since the epoch. Every other run starts shortly before the end of a second, minute,
+/// hour or day, so that the test crosses that boundary; the others start anywhere in four years.
 pub(super) fn start_ns(seed: u64, run: u32) -> u64 {
     let mut random = Rng::new(seed.rotate_left(32) ^ u64::from(run));
     let second = FIRST + random.bits() % SPAN;

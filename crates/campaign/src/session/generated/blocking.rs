@@ -7,14 +7,14 @@ use deadheat_planner::scenarios::is_overtaken;
 use deadheat_report::notice::GeneratedNotice;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The operations that have blocked, and those that have returned.
+/// Tracks which operations of a generated test have blocked and which have returned.
 #[derive(Debug, Default)]
 pub(super) struct Returns {
     blocked: BTreeSet<usize>,
     returned: BTreeSet<usize>,
     /// The operations that were the first to stay blocked in a serial run.
     blocked_first: BTreeSet<usize>,
-    /// For such an operation and another that then blocked too, the first scenario that showed it.
+    /// For an operation that blocked first in a serial run and another that then blocked too, the first scenario that showed it.
     blocked_behind: BTreeMap<(usize, usize), Scenario>,
     /// The operations that have blocked in a serial run, and returned after a later call had begun.
     woken: BTreeSet<usize>,
@@ -31,7 +31,7 @@ impl Returns {
         }
     }
 
-    /// Takes in a run in which a call begins only when all earlier ones have returned or blocked.
+    /// Records a serial run, in which a call begins only when all earlier ones have returned or blocked.
     pub fn add_serial_run(&mut self, scenario: &Scenario, history: &History, test: &Description) {
         self.add_run(scenario, history);
         let calls = || scenario.calls().map(|(_, call)| call.operation).zip(&history.entries);
@@ -51,7 +51,7 @@ impl Returns {
         }
     }
 
-    /// Takes in the concurrent runs of a search.
+    /// Adds the blocked and returned operations from the concurrent runs of a search.
     pub fn add(&mut self, other: &Returns) {
         self.blocked.extend(&other.blocked);
         self.returned.extend(&other.returned);

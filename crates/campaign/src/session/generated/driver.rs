@@ -1,4 +1,4 @@
-//! Takes one generated test through its scenarios, until the planner is finished.
+//! Searches the scenarios of one generated test until the planner is finished. A *lead* is a run that shows a possible bug.
 
 use super::lead::{Lead, Sign, Urgency};
 use super::leads::Leads;
@@ -27,17 +27,17 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// The patience with a generated scenario, and with one that was named.
+/// The number of runs without anything new after which the search of a generated scenario ends. Named ones get `LONG_PATIENCE`.
 const PATIENCE: Patience = Patience::Quiet(12);
 const LONG_PATIENCE: Patience = Patience::Quiet(256);
-/// While a lead is shrunk, each smaller scenario gets this many runs more than the lead has taken.
+/// When a failing scenario is shrunk, each smaller scenario gets this many runs more than it took to find the failure.
 const SHRINKING_RUNS: u64 = 48;
-/// Before a lead that has waited is followed, the search gets this many runs for each that the last lead has taken.
+/// Before a deferred possible bug (lead) is examined, the search gets this many runs for each run that was spent on the last one.
 const SEARCH_RUNS_PER_LEAD_RUN: u64 = 3;
-/// Shrinking and the hunt of a lead may each take 1/N of the budget, or the least time for a proof.
+/// Shrinking a possible bug's scenario and proving it may each take 1/N of the budget, but at least `PROOF_TIME`.
 const LEAD_DIVISOR: u32 = 6;
 const PROOF_TIME: Duration = Duration::from_secs(10);
-/// Leads are still shrunk and followed for this long after the budget has ended.
+/// Possible bugs (leads) are still shrunk and proven for this long after the budget has ended.
 const GRACE: Duration = Duration::from_secs(5);
 
 pub(super) struct Driver<'a> {
@@ -46,14 +46,14 @@ pub(super) struct Driver<'a> {
     options: &'a Options,
     collector: &'a Collector,
     footprints: &'a Footprints,
-    /// The test's results are added to it.
+    /// The hunt to which the generated test's results are added.
     hunt: &'a mut Hunt,
     known: Known,
     leads: Leads,
     hunts: usize,
-    /// The runs that the search gets before a lead that has waited is followed.
+    /// The number of runs that the search still gets before the next deferred possible bug (lead) is examined.
     runs_before_lead: u64,
-    /// Whether a sign was taken for a finding that it resembles.
+    /// Whether a suspicious run was not examined because it looked like a known finding.
     has_assumed: bool,
     counts: Scenarios,
     omissions: Omissions,
@@ -144,7 +144,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Searches each scenario for a new sign, or for one that stands for `like`. The results end with the first lead.
+    /// Searches each scenario for a new symptom, or for one equivalent to `like`. The results end with the first search that found one.
     fn search(&self, scenarios: &[Scenario], patience: Patience, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
         let (searcher, leads) = (self.searcher(), &self.leads);
         let is_named = !self.test.description.scenarios.is_empty();
@@ -172,7 +172,7 @@ impl<'a> Driver<'a> {
         Ok(results)
     }
 
-    /// Counts a search. Returns whether it has shown news.
+    /// Adds the results of one scenario's search to the totals. Returns whether it covered something new.
     fn take_in(&mut self, scenario: &Scenario, search: &Search) -> bool {
         let guards = scenario.guards(&self.test.description).into_iter();
         let max_guards = guards
@@ -211,7 +211,7 @@ impl<'a> Driver<'a> {
         self.omissions.add_failure(scenario, failure, &self.test.description);
     }
 
-    /// A named scenario also gets a whole hunt.
+    /// Searches a scenario that was named explicitly. Unlike a generated one, it also gets a full hunt.
     fn search_named(&mut self, scenario: &Scenario) -> Result<(), HuntError> {
         let patience = if self.options.effort == Effort::Quick {
             PATIENCE
@@ -251,7 +251,7 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    /// Returns whether the planner has finished.
+    /// Searches the scenarios that the planner generates. Returns whether the planner has finished.
     fn generate(&mut self, progress: &Progress) -> Result<bool, HuntError> {
         let mut planner = ScenarioPlanner::new(&self.test.description, self.options.effort, self.options.seed);
         while !self.must_stop() {
@@ -317,7 +317,7 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    /// Shrinks the scenario of a lead, for at most `grace` after the deadline, and has it proven.
+    /// Shrinks the scenario of a possible bug (lead), for at most `grace` after the deadline, and then tries to prove the bug.
     fn follow(&mut self, mut lead: Lead, grace: Duration) -> Result<(), HuntError> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
         let ends = deadline.map(|end| [end.checked_add(grace), Instant::now().checked_add(self.lead_time())]);
@@ -351,7 +351,8 @@ impl<'a> Driver<'a> {
         self.hunt_scenario(&lead.scenario, Some(&lead))
     }
 
-    /// Replaces a lead that x86-64 cannot show, if a plain interleaving has its sign too. Its report would suggest that only other processors fail.
+    /// Replaces a run that is impossible on x86-64 by a sequentially consistent one with the same symptom, if there is one. Otherwise the
+    /// report would suggest that only other processors fail.
     fn without_weak_memory(&self, lead: Lead) -> Result<Lead, RunError> {
         if lead.is_on_x86 {
             return Ok(lead);
@@ -372,7 +373,8 @@ impl<'a> Driver<'a> {
         Ok(search.lead.unwrap_or(lead))
     }
 
-    /// Has the panic of a probe proven by a whole hunt. If it `may_be_known`, it is taken for any failure that a search has shown.
+    /// Proves a panic from a scenario's serial trial runs (probe) by a full hunt. If it `may_be_known` and a search has already shown any
+    /// failure, it is skipped as a duplicate.
     fn follow_probe(&mut self, lead: &Lead, may_be_known: bool) -> Result<(), HuntError> {
         if self.leads.is_dismissed(&lead.sign, &lead.scenario) || may_be_known && self.leads.has_failure() {
             self.has_assumed = true;
@@ -391,7 +393,7 @@ impl<'a> Driver<'a> {
         (budget.unwrap_or_default() / LEAD_DIVISOR).max(PROOF_TIME)
     }
 
-    /// An ordinary hunt of one scenario. With a lead, it only proves and explains that.
+    /// Runs a normal hunt on one scenario. With a `followed` possible bug (lead), the hunt only proves and explains that.
     fn hunt_scenario(&mut self, scenario: &Scenario, followed: Option<&Lead>) -> Result<(), HuntError> {
         let (was_seen, lead) = (followed.is_some(), followed.and_then(|lead| lead.plan.clone()));
         let (values, is_named) = (
@@ -533,7 +535,7 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// The values of the arguments that are not unique payloads.
+/// The distinct argument values in a scenario, other than unique payloads.
 fn keys(scenario: &Scenario, test: &Description) -> BTreeSet<u8> {
     let arguments = scenario
         .calls()

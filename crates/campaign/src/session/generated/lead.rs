@@ -1,4 +1,4 @@
-//! What a run of a scenario has shown that a hunt may prove.
+//! The symptoms (signs) that runs of a scenario show, and the runs that show them (leads), which a hunt may then prove.
 
 use crate::findings::scenario::{blame, is_plainly_wrong, not_atomic, violation};
 use crate::predict::detection::Detection;
@@ -11,52 +11,53 @@ use deadheat_report::scenario::Violation;
 use deadheat_wire::plan::Plan;
 use std::mem::discriminant;
 
-/// What a run has shown, in terms that are the same in other scenarios.
+/// A symptom of a bug that a run has shown, described so that it can be compared across scenarios.
 #[derive(Clone, Debug)]
 pub(super) enum Sign {
     /// Unordered accesses at these statements.
     Race([SiteId; 2]),
-    /// A violation, and the operations to which it is attributed.
+    /// A behaviour that no serial run explains, and the operations to which it is attributed.
     Violation(Violation, Vec<String>),
-    /// Results of these operations that are only not atomic, and whether they are [plainly wrong](is_plainly_wrong).
+    /// Non-atomic results of these operations with nothing else wrong, and whether they are [plainly wrong](is_plainly_wrong).
     NotAtomic(Vec<String>, bool),
     Failure(BadEnd),
     Misuse(MisuseKind),
-    /// An access to a freed block, at this address of the code.
+    /// An access to a freed heap block, by the instruction at this address.
     FreedUse(u64),
-    /// A panic with this message in a probe, beside a blocked call.
+    /// A panic with this message in a scenario's serial trial runs (probe), while another call was blocked.
     SerialPanic(String),
 }
 
-/// When a sign is followed.
+/// When a symptom found in a scenario is to be examined by a hunt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Urgency {
     Now,
-    /// In its turn, or when the search is over.
+    /// The symptom is deferred until the search has had more runs, or is over.
     Later,
-    /// Never, because it is taken for a finding that it resembles.
+    /// The symptom is never examined, because it is assumed to be a duplicate of a finding that it resembles.
     Assumed,
-    /// Never, because it has had its hunt.
+    /// The symptom is not examined again, because a hunt has already done that.
     Known,
 }
 
-/// A run that has shown something.
+/// A run of a scenario that has shown a symptom of a bug, which a hunt may prove.
 #[derive(Clone, Debug)]
 pub(super) struct Lead {
     pub scenario: Scenario,
-    /// It repeats the run. None for a failure of the default schedule or of a probe, which a whole hunt explains by a run that passes.
+    /// The plan that repeats the run. `None` for a failure under the default schedule or in a serial trial run (probe), which a full hunt
+    /// explains by a run that passes.
     pub plan: Option<Plan>,
     pub sign: Sign,
-    /// The runs of its scenario before this one.
+    /// The number of runs of the scenario before this one.
     pub runs: u64,
-    /// The races of that run, all of which a hunt tries to prove.
+    /// All races that the run showed, which a hunt also tries to prove.
     pub races: Vec<Sign>,
-    /// Whether x86-64 can show that run.
+    /// Whether the run's memory behaviour is possible on x86-64.
     pub is_on_x86: bool,
 }
 
 impl Lead {
-    /// That of a probe in which a call has panicked.
+    /// The lead for a probe (the serial trial runs of a scenario) in which a call panicked; `None` if no call did.
     pub fn of_probe(probe: &Probe) -> Option<Lead> {
         let (_, message) = probe.runs.iter().find_map(|(run, _)| run.panic())?;
         Some(Lead {
@@ -69,7 +70,8 @@ impl Lead {
         })
     }
 
-    /// Whether this shrunk lead probably has the cause of a sign in another scenario, which makes all its concurrent calls too.
+    /// Whether `sign` probably has the same cause as this shrunk lead: it is of a like kind, and its scenario makes all of this lead's
+    /// concurrent calls too.
     pub fn resembles(&self, sign: &Sign, scenario: &Scenario) -> bool {
         let is_wrong_result = matches!(self.sign, Sign::Violation(Violation::NotLinearizable, _));
         let is_like = if sign.is_minor() {
@@ -82,17 +84,17 @@ impl Lead {
 }
 
 impl Sign {
-    /// Whether it is only a result that is not atomic.
+    /// Whether the symptom is only a result that is not atomic.
     pub fn is_minor(&self) -> bool {
         matches!(self, Sign::NotAtomic(..))
     }
 
-    /// Whether it is such a result, and [plainly wrong](is_plainly_wrong).
+    /// Whether the symptom is a non-atomic result that is also [plainly wrong](is_plainly_wrong).
     pub fn is_plain(&self) -> bool {
         matches!(self, Sign::NotAtomic(_, true))
     }
 
-    /// Those of the runs under one schedule. A race comes before the failure that it may have caused.
+    /// The symptoms in the detection runs under one schedule. A race is listed before the failure that it may have caused.
     pub fn of(stage: &Stage, sites: &SiteIndex, detection: &Detection) -> Vec<Sign> {
         let (run, records) = (&detection.first, &detection.first.records);
         let pairs = detection.listings.iter().flat_map(|listing| &listing.run.records.pairs);
@@ -122,7 +124,7 @@ impl Sign {
         signs
     }
 
-    /// Those of a run that has listed the accesses to freed blocks.
+    /// The use-after-free symptoms in a run that has listed the accesses to freed blocks.
     pub fn of_listing(run: &Run) -> Vec<Sign> {
         run.records
             .freed_uses
@@ -156,7 +158,7 @@ impl Sign {
         }
     }
 
-    /// Whether a smaller scenario with this sign can replace the one with the other.
+    /// Whether a smaller scenario with this symptom can replace a scenario with the `other` symptom during shrinking.
     pub fn stands_for(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,

@@ -1,27 +1,28 @@
-//! Decides which leads of a generated test are followed at once, which later, and which not at all.
+//! Decides which possible bugs (leads) of a generated test are examined at once, which later, and which not at all.
 //!
-//! One bug shows in many scenarios, and following each would use up the search. A sign of the same kind as a finding therefore
-//! waits for its turn. A violation has no statement by which to tell two bugs apart, so one that resembles a finding is taken for it.
+//! One bug shows in many scenarios, and examining each would use up the search. A symptom of the same kind as a finding is therefore
+//! deferred. A violation has no statement by which to tell two bugs apart, so one that resembles a finding counts as its duplicate.
 
 use super::lead::{Lead, Sign, Urgency};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_planner::scenarios::has_calls_of;
 
-/// The leads of one test.
+/// The possible bugs (leads) that were found in one generated test, by their state.
 #[derive(Debug, Default)]
 pub(super) struct Leads {
-    /// The signs that have had their hunt, each with its scenario.
+    /// The symptoms that a hunt has already examined, each with its scenario.
     dismissed: Vec<(Sign, Scenario)>,
     /// The shrunk leads that were proven.
     proven: Vec<Lead>,
-    /// The plainest and smallest lead of each sign that waits.
+    /// For each deferred symptom, its best example: one with a plainly wrong result if possible, and then with the fewest calls.
     deferred: Vec<Lead>,
-    /// The leads of probes.
+    /// The leads from panics in probes, the serial trial runs of candidate scenarios.
     probed: Vec<Lead>,
 }
 
 impl Leads {
-    /// Different bugs can make the same result wrong, so a violation counts as known only beside the same calls.
+    /// Whether a symptom was already examined. Different bugs can make the same result wrong, so a violation counts as examined only if its
+    /// scenario has the same concurrent calls.
     pub fn is_dismissed(&self, sign: &Sign, scenario: &Scenario) -> bool {
         let is_violation = matches!(sign, Sign::Violation(..));
         let mut same = self.dismissed.iter().filter(|(other, _)| other.is_same(sign));
@@ -48,7 +49,7 @@ impl Leads {
             .extend(signs.into_iter().map(|sign| (sign, scenario.clone())));
     }
 
-    /// The scenarios of the findings.
+    /// The scenarios in which a bug was proven.
     pub fn proven(&self) -> Vec<&Scenario> {
         self.proven.iter().map(|lead| &lead.scenario).collect()
     }
@@ -57,7 +58,7 @@ impl Leads {
         self.probed.extend(leads);
     }
 
-    /// Takes the lead of this scenario's probe, which had no suffix, or of any probe.
+    /// Takes the lead from the probe (serial trial runs) of this scenario, ignoring its suffix calls. With `None`, takes that of any probe.
     pub fn take_probed(&mut self, scenario: Option<&Scenario>) -> Option<Lead> {
         let is_probed = |probed: &Scenario, own: &Scenario| {
             (probed.constructor, &probed.parts[0], probed.threads()) == (own.constructor, &own.parts[0], own.threads())
@@ -66,7 +67,7 @@ impl Leads {
         Some(self.probed.remove(self.probed.iter().position(fits)?))
     }
 
-    /// Whether a run of a search has failed.
+    /// Whether any examined or deferred symptom is a failure of a run.
     pub fn has_failure(&self) -> bool {
         let signs = self.dismissed.iter().map(|(sign, _)| sign);
         signs
@@ -87,8 +88,8 @@ impl Leads {
         }
     }
 
-    /// Takes the next lead that has waited and is still wanted, of the kind with the fewest findings. Results that are only not atomic
-    /// wait until the search `is_over`, and come last.
+    /// Takes the next deferred lead that is still worth examining, preferring the kind with the fewest findings. Results that are merely
+    /// not atomic wait until the search `is_over`, and come last.
     pub fn next_deferred(&mut self, is_over: bool) -> Option<Lead> {
         let mut deferred = std::mem::take(&mut self.deferred);
         deferred.retain(|lead| self.urgency(&lead.sign, &lead.scenario) <= Urgency::Later);

@@ -7,14 +7,14 @@ use deadheat_confirm::{GeneratedTest, Stage, Variation};
 use deadheat_report::notice::GeneratedNotice;
 use std::collections::BTreeMap;
 
-/// See the module.
+/// The scenarios, constructors and operations that the search of a generated test could not check, for its notices.
 #[derive(Debug, Default)]
 pub(super) struct Omissions {
     /// The scenarios whose serial runs fail, and how.
     failures: Vec<(Scenario, String)>,
-    /// The same for generated scenarios that make a call beside a guard, which a structure need not allow.
+    /// The generated scenarios whose serial runs fail, and how, if they make a call while holding a guard. A structure need not allow that.
     nested_failures: Vec<(Scenario, String)>,
-    /// The messages of the further constructors that panic.
+    /// The panic messages of the test's additional constructors, by constructor number.
     pub constructors: BTreeMap<usize, String>,
     pub returns: Returns,
 }
@@ -28,7 +28,7 @@ impl Omissions {
         failures.push((scenario.clone(), failure.into()));
     }
 
-    /// The number of scenarios by which the test fails without concurrency.
+    /// The number of scenarios in which the test fails without concurrency.
     pub fn failures(&self) -> u32 {
         self.failures.len() as u32
     }

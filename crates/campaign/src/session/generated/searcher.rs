@@ -1,4 +1,4 @@
-//! Makes the runs of probes and of the search of one scenario.
+//! Makes the runs for a generated test: the serial trial runs of candidate scenarios (probes), and the search of one scenario.
 
 use super::blocking::Returns;
 use super::lead::{Lead, Sign, Urgency};
@@ -20,12 +20,12 @@ use deadheat_report::words;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Plan, Policy};
 
-/// What one serial order is taken to cost.
+/// The assumed cost of running a scenario's calls in one serial order.
 const ORDER_COST: Cost = 400;
-/// Scenarios are short, so 1/N of the usual bound recognises a call that spins for ever. A proof then uses a larger one.
+/// Scenarios are short, so 1/N of the usual bound on yields suffices to detect a call that spins for ever. A proof uses a larger bound.
 const HANG_DIVISOR: u64 = 20;
 
-/// What all searches of a test share.
+/// The context that the searches of all scenarios of one generated test share.
 #[derive(Clone, Copy)]
 pub(super) struct Searcher<'a> {
     pub stage: &'a Stage,
@@ -35,26 +35,26 @@ pub(super) struct Searcher<'a> {
     pub known: &'a Known,
 }
 
-/// The result of a search.
+/// The result of the search of one scenario.
 #[derive(Debug, Default)]
 pub(super) struct Search {
     pub searched: Searched,
     pub lead: Option<Lead>,
-    /// How serial runs fail, if they do.
+    /// A description of how the scenario's serial runs fail, if they do.
     pub serial_failure: Option<String>,
-    /// The first lead of each sign that can wait.
+    /// The first run (lead) that showed each symptom whose examination can be deferred.
     pub deferred: Vec<Lead>,
-    /// Whether any run has shown a sign.
+    /// Whether any run has shown a symptom of a bug.
     pub has_sign: bool,
-    /// Whether a sign was taken for a finding that it resembles.
+    /// Whether a symptom was not examined because it looked like a known finding.
     pub has_assumed: bool,
-    /// Runs that a limit stopped.
+    /// The number of runs that a limit stopped.
     pub inconclusive: u32,
     pub returns: Returns,
 }
 
 impl Search {
-    /// Takes in the signs of a run that `plan` repeats. `runs` came before it, and the first has the default schedule.
+    /// Records the symptoms of a run that `plan` repeats. `runs` is the number of earlier runs; the first has the default schedule.
     fn note(
         &mut self,
         scenario: &Scenario,
@@ -87,14 +87,14 @@ impl Search {
     }
 }
 
-/// The result of a probe.
+/// The results of the serial trial runs (probes) of a list of candidate scenarios.
 #[derive(Debug, Default)]
 pub(super) struct Probes {
     pub probes: Vec<Probe>,
     pub cost: Cost,
-    /// The candidates whose serial runs fail, and how.
+    /// The candidate scenarios whose serial runs fail, and how.
     pub failures: Vec<(Scenario, String)>,
-    /// The further constructors that panic, with their messages.
+    /// The test's additional constructors that panic, by number, with their messages.
     pub failing_constructors: Vec<(usize, String)>,
 }
 
@@ -114,7 +114,7 @@ fn has_overlap(run: &History) -> bool {
 }
 
 impl Searcher<'_> {
-    /// The first panic in a run whose calls did not overlap. One beside a blocked call is left to the search.
+    /// Describes the first panic in a run whose calls did not overlap. A panic while another call is blocked is left to the search.
     fn panic<'h>(&self, scenario: &Scenario, runs: impl Iterator<Item = &'h History>) -> Option<String> {
         self.panic_in(scenario, runs.filter(|run| !has_overlap(run)))
     }
@@ -127,7 +127,7 @@ impl Searcher<'_> {
         ))
     }
 
-    /// Probes the candidates in one process. If one of them ends that, the others get a new one.
+    /// Runs the candidate scenarios serially in one process. If one of them ends the process, the remaining ones get a new one.
     pub fn probe(&self, mut left: &[Scenario]) -> Result<Probes, RunError> {
         let mut result = Probes::default();
         while !left.is_empty() {
@@ -183,7 +183,7 @@ impl Searcher<'_> {
         self.panic(scenario, runs.iter()).map_or(Ok(runs), Err)
     }
 
-    /// Searches a scenario until a run shows a sign that is to be followed at once.
+    /// Searches the schedules of a scenario until a run shows a symptom that must be examined at once, or the search ends.
     pub fn search(
         &self,
         scenario: &Scenario,
