@@ -1,4 +1,4 @@
-//! The store, as one hunt uses it: what earlier hunts of the program and input have left, and what this one adds.
+//! One hunt's access to the store: reads the results of earlier hunts of the same program and input, and saves new ones.
 
 use crate::findings::describe::Names;
 use crate::findings::identity;
@@ -53,8 +53,8 @@ impl Archive<'_> {
         stored.unwrap_or_default()
     }
 
-    /// The stored candidates and cycles. A candidate is judged from scratch, so it may belong to files that have changed since: the
-    /// program may have written them.
+    /// The stored race candidates and lock cycles. Each is judged from scratch, so it may come from an input whose files have changed
+    /// since: the program may have written them.
     pub fn suspicions(&self) -> Vec<Stored> {
         let earlier = self.store.inputs().unwrap_or_default();
         let alike = earlier.iter().filter(|earlier| self.input.is_like(earlier));
@@ -85,14 +85,14 @@ impl Archive<'_> {
         (candidates, cycles)
     }
 
-    /// How far earlier hunts have tried a candidate. They may have had no oracle, so their tries do not count beside one.
+    /// The stored tries of a candidate. They are ignored if this hunt has an oracle, since earlier hunts may have had none.
     fn tried(&self, fingerprint: &str) -> Option<Tried> {
         let may_reuse = self.options.reuse && self.options.oracle.is_empty();
         let tried = may_reuse.then(|| self.store.tried(fingerprint, self.input.program, self.input.hash()));
         tried?.ok().flatten().filter(|tried| tried.tries > 0)
     }
 
-    /// The case of a cycle, which goes on from its stored tries. `max_tries` resolve it.
+    /// Creates the confirmation state of a lock cycle from its stored tries. The cycle is resolved after `max_tries`.
     pub fn cycle_case(&self, cycle: &WaitingCycle, max_tries: u32) -> CycleCase {
         let mut case = CycleCase::new(cycle.places.clone());
         case.has_library_lock = cycle.links.iter().any(|link| link.wants.kind == ObjectKind::LockWord);
@@ -105,7 +105,7 @@ impl Archive<'_> {
         case
     }
 
-    /// Gives the new case of a candidate its stored tries. `max_tries` resolve it.
+    /// Copies a race candidate's stored tries into its new `case`. The candidate is resolved after `max_tries`.
     pub fn continue_case(&self, case: &mut Case, candidate: &Candidate, max_tries: u32) {
         let fingerprint = candidate.fingerprint();
         let Some(tried) = self.tried(&fingerprint) else { return };
@@ -125,7 +125,7 @@ impl Archive<'_> {
         }
     }
 
-    /// What repeats a proof.
+    /// The stored form of a proof's run, from which it can be replayed.
     pub fn execution(&self, proof: &Proof) -> Execution {
         let mut plan = proof.plan.clone();
         if let Some(scenario) = &self.options.scenario {
@@ -146,7 +146,7 @@ impl Archive<'_> {
         Token::new(self.input.program, self.input.hash(), plan, hash).encode()
     }
 
-    /// Gives entries their origins and replay tokens.
+    /// Sets the origin and the replay token of each entry's finding.
     pub fn locate(&self, entries: &mut [Entry]) {
         let (command, mut sources) = (identity::command(self.input), Sources::default());
         for (finding, execution) in entries {
@@ -155,7 +155,7 @@ impl Archive<'_> {
         }
     }
 
-    /// Stores how far candidates were tried, and these located entries, which get their labels in this order.
+    /// Stores the candidates' tries, and these entries, which must have their origins. Labels are assigned in this order.
     pub fn save<'e>(
         &self,
         stage: &Stage,

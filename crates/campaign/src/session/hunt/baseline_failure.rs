@@ -1,4 +1,4 @@
-//! The failure that every baseline run has. Its schedule causes it if another one passes. Otherwise it may be the program's own crash.
+//! Judges a failure of all default-schedule runs. It is attributed to the schedule if another one passes, or else may be a plain crash.
 
 use super::claim::{Excuse, Reported, State};
 use super::failures::with_minimiser;
@@ -13,8 +13,8 @@ use deadheat_confirm::{Outcome, ProvenFailure, RunError, freed_use};
 use deadheat_report::notice::BaselineNotice;
 use deadheat_report::{Notice, Trouble};
 
-/// Decides that failure, after the search has made `other_runs` random schedules. It is the program's own crash only if the native run
-/// has it too. A notice reports an exit status that no schedule avoids.
+/// Judges the failure of all default-schedule runs, after the search has tried `other_runs` random schedules. It counts as the program's
+/// own crash only if the native run has it too. An exit status that no schedule avoids is reported in a notice.
 pub(super) fn decide(hunter: &mut Hunter<'_>, other_runs: u32) -> Result<(), RunError> {
     let (runner, baseline) = (&hunter.runner, &hunter.runner.baseline);
     let (plan, run) = (&baseline.fifo_plan, &baseline.run);

@@ -1,4 +1,4 @@
-//! The runs under the default schedule, against which failures are measured, and what they decide about all further runs.
+//! Makes the baseline runs: runs under the default schedule, with which failures are compared and which configure all further runs.
 
 use super::hunter::{Flow, Halt, Hunter};
 use super::runner::Basis;
@@ -12,10 +12,10 @@ use deadheat_planner::Cost;
 use deadheat_wire::plan::Policy;
 use std::time::Instant;
 
-/// A native run really sleeps, so it is optional only if the program sleeps less than this.
+/// A native run really sleeps, so an optional native run is made only if the program sleeps for less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
-/// Makes the baseline runs, unless they were made. Returns their cost.
+/// Makes the baseline runs (under the default schedule), unless they were already made. Returns their cost.
 pub(super) fn ensure(hunter: &mut Hunter<'_>, is_urgent: bool) -> Flow<Cost> {
     if hunter.runner.has_baseline() {
         return Ok(0);
@@ -31,7 +31,7 @@ pub(super) fn ensure(hunter: &mut Hunter<'_>, is_urgent: bool) -> Flow<Cost> {
     Ok(account.spent())
 }
 
-/// Makes the runs. If the budget ends meanwhile, a first run that has ended or has candidates stands for them.
+/// Makes the baseline runs. If the budget ends meanwhile, a first detection run that passed or found candidates replaces them.
 fn take(hunter: &mut Hunter<'_>, account: &Account) -> Result<(), HuntError> {
     let (runner, log) = (&hunter.runner, Log::default());
     let (stage, is_assumed) = (&runner.stage, runner.basis == Basis::FirstRun);
@@ -88,7 +88,7 @@ fn make(hunter: &Hunter<'_>, executor: Executor<'_>) -> Result<Baseline, RunErro
     Baseline::take(executor, runs.max(1), must_end)
 }
 
-/// Makes this the baseline, and prepares the stage for further runs the first time.
+/// Installs `baseline` as the reference for judging failures. The first complete one also prepares the stage for further runs.
 pub(super) fn adopt(
     hunter: &mut Hunter<'_>,
     baseline: Baseline,
@@ -113,7 +113,7 @@ pub(super) fn adopt(
     Ok(())
 }
 
-/// Makes the native runs that show how often the program fails by itself. The budget does not pay for them.
+/// Makes the native runs that show how often the program fails without deadheat. Their time is not charged to the budget.
 fn count_native_failures(hunter: &mut Hunter<'_>) -> Result<(), RunError> {
     let (started, runner) = (Instant::now(), &mut hunter.runner);
     runner.stage.set_deadline(None);

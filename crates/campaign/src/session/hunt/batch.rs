@@ -1,4 +1,4 @@
-//! Makes the runs of a batch in parallel, and takes their results in in order.
+//! Makes the runs of a planner's batch in parallel, and processes their results in order.
 
 use super::hunter::{Flow, Halt, Hunter};
 use super::prove::prove;
@@ -15,12 +15,12 @@ use deadheat_planner::{Batch, Cost, Item, Observation, RunEnd};
 use deadheat_wire::plan::Plan;
 use std::time::Instant;
 
-/// What has become of one item.
+/// The result of executing one item of a batch.
 enum Done {
-    /// An earlier hunt has made its run.
+    /// The result was taken from the journal, because an earlier hunt made the same run.
     Recalled(Box<Uneventful>),
     Detection(Box<Detection>),
-    /// The part of a detection run before its cut, which has flagged a new conflict.
+    /// The beginning of a detection run that was cut off at its cost limit after it had flagged a new conflict.
     BeforeCut(Box<Detection>),
     Execution(Box<(Detection, Expansion)>),
     Run(Box<Run>),
@@ -29,10 +29,10 @@ enum Done {
     Cut,
 }
 
-/// An item with its plan, its key in the journal, its result and its cost.
+/// An executed batch item with its plan, its key in the journal, its result and its cost.
 type Made<'b> = (&'b Item, Plan, Option<u64>, Result<Done, RunError>, Cost);
 
-/// Does the items of a batch. Returns the results of those that were done, which are the first ones.
+/// Executes the items of a batch. Returns the results of the completed items, which are a prefix of the batch.
 pub(super) fn execute(hunter: &mut Hunter<'_>, batch: &Batch) -> Flow<Vec<Observation>> {
     let activity = match batch.items[0] {
         Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) => "detecting",
@@ -64,7 +64,7 @@ pub(super) fn execute(hunter: &mut Hunter<'_>, batch: &Batch) -> Flow<Vec<Observ
     Ok(results)
 }
 
-/// Proves what a batch has shown. If it was not finished, the hunt ends after that.
+/// Proves what the runs of a batch have shown. If the batch was not finished, the hunt then ends.
 pub(super) fn follow_up(hunter: &mut Hunter<'_>, batch: &Batch, results: &[Observation]) -> Flow {
     prove(hunter)?;
     (results.len() == batch.items.len()).then_some(()).ok_or(Halt::Stopped)
@@ -170,13 +170,13 @@ fn take_in(hunter: &mut Hunter<'_>, made: Vec<Made<'_>>) -> Flow<Vec<Observation
     Ok(results)
 }
 
-/// Whether a run has shown something, so that a hunt which continues this one must make it again.
+/// Whether a run failed, was stopped, or showed a misuse or use after free, so that a continuing hunt must repeat it.
 fn is_eventful(hunter: &Hunter<'_>, run: &Run) -> bool {
     let outcome = Outcome::of(run);
     has_sightings(&run.records) || hunter.runner.judge().harm(run).is_some() || outcome.inconclusive()
 }
 
-/// Takes in one result. Returns it, and whether a hunt that continues this one must make its run again.
+/// Processes the result of one batch item. Returns it, and whether a hunt that continues this one must repeat its run.
 fn take_one(
     hunter: &mut Hunter<'_>,
     (item, plan): (&Item, &Plan),

@@ -1,4 +1,4 @@
-//! A claim is something that a run has shown or a detector has predicted, together with what has become of it.
+//! A claim is a possible bug that a run has shown or a detector has predicted, together with its state, such as open or proven.
 
 use crate::predict::candidate::Candidate;
 use crate::predict::waiting_cycle::WaitingCycle;
@@ -10,7 +10,7 @@ use deadheat_confirm::{Case, Proof, ProvenFailure, failed_checks};
 use deadheat_report::Finding;
 use std::sync::Arc;
 
-/// The position of a claim in the ledger.
+/// The kind and index of a claim (a possible bug) in the hunt's ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ClaimId {
     Race(usize),
@@ -19,32 +19,32 @@ pub(super) enum ClaimId {
     Sign(usize),
 }
 
-/// What has become of a claim.
+/// The state of a claim (a possible bug) in a hunt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// The claim has not had its proof or all its directed runs.
+    /// The proof of the claim has not been attempted, or some of its directed runs are still to be made.
     Open,
     Proven,
-    /// The finding of another claim covers it.
+    /// The finding of this other claim covers the claim.
     CausedBy(ClaimId),
     Excused(Excuse),
-    /// A run has shown it, and its proof has failed.
+    /// A run has shown the possible bug, but the attempt to prove it has failed.
     Unproven,
 }
 
-/// Why a claim needs no proof.
+/// The reason why a possible bug (a claim) needs no proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Excuse {
     Suppressed,
-    /// The hunt of another input or test has shown as much.
+    /// The hunt of another input or test has already reached at least the same verdict.
     OtherInput,
-    /// The search of a generated test's scenarios looks for it.
+    /// The search of a generated test's scenarios is responsible for finding this bug.
     OtherSearch,
-    /// A hand-off orders the accesses, and the search has tested every edge.
+    /// A hand-off between threads orders the accesses, and the search has tested every synchronisation edge.
     HandOff,
     /// The claim is only a prediction, and none of its directed runs has shown it.
     NeverMet,
-    /// The baseline runs end in the same way.
+    /// The runs under the default schedule end in the same way.
     InBaselineRuns,
     /// The claim is about a misuse that POSIX allows.
     Hazard,
@@ -52,11 +52,11 @@ pub(super) enum Excuse {
     TestFailsAlready,
     /// An exact run has not shown what a detection run suspected, or a run that seemed endless has ended.
     Refuted,
-    /// A check failed after a long stall, and that run did not repeat.
+    /// A check failed after a thread was paused for a long time, and that run could not be reproduced.
     LongStall,
 }
 
-/// A claim about a `T`.
+/// A possible bug of kind `T` (a race, static warning, lock cycle or observed symptom), together with its state.
 #[derive(Debug)]
 pub(super) struct Claim<T> {
     pub about: T,
@@ -64,13 +64,13 @@ pub(super) struct Claim<T> {
     pub decided: Option<State>,
     /// Whether the claim's finding gives the hunt a failing exit status, whatever else is found.
     pub fails_test: bool,
-    /// The schedule hash of the proof that has had its minimisation, and whether that had a failure.
+    /// The schedule hash of the proof that was already minimised, and whether that proof included a failure.
     pub explained: Option<(u64, bool)>,
 }
 
-/// What a claim can be about.
+/// A kind of possible bug that a claim can be about: a race, a static warning, a lock cycle or an observed symptom.
 pub(super) trait Topic {
-    /// The state that its runs give it.
+    /// The state of the claim that follows from its directed runs.
     fn state(&self) -> State;
 }
 
@@ -88,7 +88,7 @@ impl<T: Topic> Claim<T> {
         self.decided.unwrap_or_else(|| self.about.state())
     }
 
-    /// Whether it gets directed runs and an entry in the report.
+    /// Whether the claim gets directed runs and an entry in the report.
     pub fn is_listed(&self) -> bool {
         self.decided.is_none()
     }
@@ -100,13 +100,13 @@ pub(super) struct Race {
     pub candidate: Candidate,
     pub fingerprint: String,
     pub case: Case,
-    /// Detection has predicted it without stale reads. Other races come with their proof, and get no directed runs.
+    /// Whether detection predicted the race without stale reads. Other races come with their proof, and get no directed runs.
     pub is_predicted: bool,
-    /// The first run has left it unordered.
+    /// Whether the two accesses were unordered in the first detection run.
     pub is_of_first_run: bool,
-    /// Whether its candidate was precise at its last attempt at an immediate proof.
+    /// Whether the candidate was precise (seen unordered) at the last attempt to prove it at once; `None` before any attempt.
     pub attempted: Option<bool>,
-    /// Its proof has been compared with the failed check in the same run, and needs none.
+    /// Whether the race's proof was compared with the failed check in the same run, and does not depend on that failure.
     pub precedes_check: bool,
 }
 
@@ -123,7 +123,7 @@ impl Race {
         }
     }
 
-    /// Its proof, if it may only follow from a check that failed after a long stall in that run.
+    /// The race's proof, if the race may be a mere consequence of a check that failed after a long stall in that run.
     pub fn doubtful_proof(&self) -> Option<&Proof> {
         let has_failed_assumption =
             |proof: &&Proof| has_long_stall(&proof.run) && failed_checks::has_message(&proof.run);
@@ -148,7 +148,7 @@ impl Topic for Race {
     }
 }
 
-/// A warning of the static stage, whose statements the program has.
+/// A warning of the static analysis whose statements exist in the program under test.
 #[derive(Debug)]
 pub(super) struct Warning {
     pub finding: Finding,
@@ -174,31 +174,31 @@ impl Topic for Cycle {
     }
 }
 
-/// How the failure of a sign is reported.
+/// How a proven failure is classified in the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reported {
     /// The schedule causes the failure.
     Failure,
-    /// The program has it under the default schedule, and no other schedule is known to avoid it.
+    /// The program fails this way under the default schedule, and no other schedule is known to avoid it.
     Crash,
     /// The failure is a timing assumption, unless a further search shows it without a long stall.
     Assumption,
 }
 
-/// A sign of a run. Its claim is open until it is decided.
+/// A symptom (sign) that runs have shown, with the attempts to prove it. Its claim is open until it is decided.
 #[derive(Debug)]
 pub(super) struct Seen {
-    /// Its examples are those that no proof has tried.
+    /// The symptom, with the example runs that no attempt at a proof has used yet.
     pub sighting: Sighting,
-    /// The last example that one has.
+    /// The example run that the last attempt at a proof used.
     pub tried: Option<Arc<Example>>,
-    /// The attempts at a proof.
+    /// The number of attempts at a proof.
     pub tries: u32,
     pub failure: Option<ProvenFailure>,
     pub reported: Reported,
-    /// Another claim has the same sign, and this one's failure has [a cause of its own](super::same_end).
+    /// Whether another claim has the same symptom, but this claim's failure has [a cause of its own](super::same_end).
     pub has_own_gap: bool,
-    /// The proof, if it is a misuse.
+    /// The proof, if the symptom is a misuse of synchronisation.
     pub misuse: Option<Proof>,
 }
 
@@ -215,7 +215,7 @@ impl Seen {
         }
     }
 
-    /// Takes the examples for an attempt at a proof.
+    /// Takes the untried example runs for an attempt at a proof, and counts the attempt.
     pub fn take_examples(&mut self) -> Vec<Arc<Example>> {
         let examples = std::mem::take(&mut self.sighting.examples);
         self.tried = examples.first().cloned().or(self.tried.take());
@@ -223,14 +223,14 @@ impl Seen {
         examples
     }
 
-    /// A run that shows it.
+    /// An example run that shows the symptom.
     pub fn example(&self) -> Option<&Example> {
         self.tried
             .as_deref()
             .or(self.sighting.examples.first().map(|first| &**first))
     }
 
-    /// The stale reads that its failure needs, once that is proven.
+    /// The kind of stale reads that the failure needs; `None` until the failure is proven.
     pub fn staleness(&self) -> Option<Staleness> {
         let proof = &self.failure.as_ref()?.proof;
         Some(Staleness::of(&proof.plan, &proof.run))

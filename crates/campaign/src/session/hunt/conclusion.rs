@@ -1,4 +1,4 @@
-//! The end of a hunt, whatever has ended it: decides the claims that are still open.
+//! The final steps of a hunt, whatever has ended it: decides the possible bugs (claims) that are still open.
 
 use super::claim::{ClaimId, Excuse, Race, Reported, State};
 use super::hunter::{Flow, Halt, Hunter};
@@ -21,14 +21,14 @@ use std::time::Instant;
 /// How far the search of a hunt has come.
 pub(super) struct Coverage {
     pub progress: Progress,
-    /// The allowance of the runs that explain findings.
+    /// The work limit for the runs that explain findings.
     pub allowance: Allowance,
-    /// The search has ended because its share of the price was spent.
+    /// Whether the search ended because its share of the suite's default budget was spent.
     pub has_had_share: bool,
     pub ended: Instant,
 }
 
-/// Does the work of a recipe until it ends or is stopped, and makes claims of all its predictions. It is an error if no run was made.
+/// Runs a hunt's `work` until it ends or is stopped, and adds all its predictions to the ledger. Fails if no run was made.
 pub(super) fn until_stopped(
     hunter: &mut Hunter<'_>,
     work: impl FnOnce(&mut Hunter<'_>) -> Flow,
@@ -67,7 +67,7 @@ pub(super) fn until_stopped(
     })
 }
 
-/// It is an error if no detection run has ended.
+/// Records an error in the hunt's notes if no detection run has completed, unless the user interrupted.
 pub(super) fn require_detection(hunter: &Hunter<'_>) {
     let phase = &hunter.phase;
     if phase.whole == 0 && !hunter.runner.stage.interrupted() {
@@ -79,7 +79,7 @@ pub(super) fn require_detection(hunter: &Hunter<'_>) {
     }
 }
 
-/// Proves the signs that pass the test and are still due, those of the runs that proved or explained other claims included.
+/// Proves the pending symptoms that `test` accepts, including those from runs that proved or explained other claims.
 pub(super) fn prove_signs(hunter: &mut Hunter<'_>, test: impl Fn(&Sign) -> bool) {
     // A failure that came just before the end of the budget gets the time of a few runs, since it would otherwise stay unproven.
     let (stage, deadline) = (&hunter.runner.stage, hunter.runner.stage.deadline());
@@ -122,7 +122,7 @@ pub(super) fn prove_signs(hunter: &mut Hunter<'_>, test: impl Fn(&Sign) -> bool)
     hunter.runner.stage.set_deadline(deadline);
 }
 
-/// Explains the findings, and decides the signs that their runs have added.
+/// Minimises the remaining proofs. Their runs may show further symptoms, which are decided afterwards.
 pub(super) fn explain_findings(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     let has_failure = hunter.ledger.signs.iter().any(|claim| claim.about.failure.is_some());
     let has_enough = hunter.collector.has_enough() && hunter.options.is_enough(Verdict::Real);
@@ -131,7 +131,7 @@ pub(super) fn explain_findings(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     }
 }
 
-/// Decides all signs. Returns when the runs of their proofs and explanations have shown no further one.
+/// Decides all observed symptoms (signs). Repeats until the runs that prove and explain them show no further one.
 pub(super) fn decide_signs(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     if hunter.runner.has_baseline() {
         let decided = baseline_failure::decide(hunter, coverage.progress.random_runs);
@@ -164,7 +164,7 @@ pub(super) fn decide_signs(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     }
 }
 
-/// Decides the races that need no further run, and joins those that several claims are about.
+/// Decides the races that need no further run, and merges claims that are about the same race.
 pub(super) fn decide_races(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     let examined = stalls::examine_races(hunter);
     hunter.notes.or_default(examined);
@@ -209,7 +209,7 @@ pub(super) fn decide_races(hunter: &mut Hunter<'_>, coverage: &Coverage) {
     }
 }
 
-/// Runs that did not end are an error only if they showed nothing.
+/// Fails if the runs under the default schedule did not end and the hunt found no possible bug either.
 pub(super) fn require_end(hunter: &mut Hunter<'_>) -> Result<(), HuntError> {
     let (ledger, phase) = (&hunter.ledger, &mut hunter.phase);
     let is_use = |sign: &Sign| matches!(sign, Sign::BaselineUse(..) | Sign::Misuse(..));

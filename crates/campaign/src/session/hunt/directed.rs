@@ -15,14 +15,14 @@ use deadheat_planner::price::SECOND;
 use deadheat_planner::{Allowance, Batch, Cost, Item, Observation, RunEnd};
 use std::time::Instant;
 
-/// Under a price, this many pairs that locks have ordered get tries that the share does not pay for. One race can give hundreds.
+/// Under the default budget, this many lock-ordered pairs get tries that are not charged to the test. One race can give hundreds.
 const MAX_FREE_PAIRS: usize = 16;
 
-/// Under a price, the runs that look for the failures of one proven race end at this cost.
+/// Under the default budget, the cost limit of the runs that look for failures caused by one proven race.
 const MAX_EXPLAINING: Cost = SECOND / 2;
 
-/// Ranks the claims again if the predictions have changed. The races that a hand-off orders take part if there is an allowance for
-/// them. `proven` is the allowance of the runs that explain a race.
+/// Ranks the claims again if the predictions have changed. Races that a hand-off orders are included if `hand_offs` gives a work limit for
+/// them. `proven` is the work limit for the runs that explain a proven race.
 pub(super) fn rank(hunter: &mut Hunter<'_>, hand_offs: Option<Allowance>, has_warnings: bool, proven: Allowance) {
     let (phase, has_hand_offs) = (&hunter.phase, hand_offs.is_some());
     let (races, cycles) = (phase.candidates.revision(), phase.cycle_revision);
@@ -88,8 +88,8 @@ fn resolve_known(hunter: &mut Hunter<'_>) {
     }
 }
 
-/// Tells each pair that a prebuilt library may order which proven race it [may follow from](Case::may_follow). One on its object is
-/// preferred.
+/// Links each candidate that a prebuilt library may order to a proven race that it [may follow from](Case::may_follow). A race on the same
+/// object is preferred.
 fn link_to_proven(hunter: &mut Hunter<'_>) {
     let (ranking, race) = (&hunter.ranking, |index: usize| &hunter.ledger.races[index].about);
     let proven = Vec::from_iter(ranking.races.iter().copied().filter(|index| race(*index).case.met > 0));
@@ -106,7 +106,7 @@ fn link_to_proven(hunter: &mut Hunter<'_>) {
     }
 }
 
-/// Copies of the cases of a group, while a worker has them.
+/// Copies of the confirmation states (cases) of a group of candidates, which a worker thread updates.
 enum Cases {
     Cycle(Box<CycleCase>),
     Pairs(Vec<Case>),

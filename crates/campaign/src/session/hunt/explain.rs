@@ -15,7 +15,7 @@ use deadheat_planner::Allowance;
 use deadheat_report::Notice;
 use std::collections::HashSet;
 
-/// A proof that is due, its claim, and the place that records its minimisation.
+/// A proof that is ready to be minimised, its claim, and the field that records its minimisation.
 struct Due<'l> {
     id: ClaimId,
     task: Task<'l>,
@@ -33,8 +33,8 @@ fn of_case(case: &mut Case, is_ending: bool) -> Option<Task<'_>> {
     Some(Task { proof, showing })
 }
 
-/// The proofs that are due, those with a failure first. Until the hunt `is_ending`, an open case may still get a better execution.
-/// If there are `leading` races, they stand for the other predicted ones.
+/// The proofs that are ready to be minimised, those with a failure first. Until the hunt `is_ending`, unresolved candidates wait, since
+/// they may still get a better execution. If `leading` is given, the other predicted races are skipped.
 fn due<'l>(
     ledger: &'l mut Ledger<'_>,
     order: &[usize],
@@ -83,7 +83,7 @@ fn due<'l>(
     all
 }
 
-/// With a price, one race on each object stands for the others.
+/// Under the default budget, the races that are minimised: one for each object. Otherwise `None`, which means all.
 fn leading(hunter: &Hunter<'_>) -> Option<HashSet<usize>> {
     hunter.runner.share.map(|_| hunter.ranking.leading(&hunter.ledger))
 }
@@ -94,7 +94,7 @@ pub(super) fn is_due(hunter: &mut Hunter<'_>) -> bool {
     hunter.ledger.has_proof() && !due(&mut hunter.ledger, &hunter.ranking.races, leading, false).is_empty()
 }
 
-/// Shrinks the schedules of the proofs that are due, and tests their remedies.
+/// Shrinks the schedules of the proofs that are ready, and tests the fixes that are suggested for them.
 pub(super) fn minimise(hunter: &mut Hunter<'_>, allowance: Allowance, is_ending: bool) {
     let (leading, runner, sites) = (leading(hunter), &hunter.runner, &*hunter.phase.sites);
     let mut all = due(&mut hunter.ledger, &hunter.ranking.races, leading, is_ending);

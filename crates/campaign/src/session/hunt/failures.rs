@@ -1,4 +1,4 @@
-//! Decides the claim of a sign: by a proof, by a link to the claim that covers it, or by an excuse.
+//! Decides each symptom (sign) that a run has shown: proves it, attributes it to another claim, or records why it needs no proof.
 
 use super::claim::{ClaimId, Excuse, Reported, State};
 use super::hunter::Hunter;
@@ -33,7 +33,7 @@ impl Attempt {
     }
 }
 
-/// Calls `work` with a minimiser that has no runs yet, and knows no failure.
+/// Calls `work` with a minimiser whose run limit is still 0, and which treats no outcome as a failure.
 pub(super) fn with_minimiser<T>(hunter: &Hunter<'_>, work: impl FnOnce(Minimiser<'_>) -> T) -> T {
     let (executor, sites) = (hunter.runner.executor(), &hunter.phase.sites);
     work(Minimiser {
@@ -46,7 +46,7 @@ pub(super) fn with_minimiser<T>(hunter: &Hunter<'_>, work: impl FnOnce(Minimiser
     })
 }
 
-/// Makes an attempt at the proof of the sign at `index`.
+/// Tries to prove the symptom at `index` in the ledger's `signs`, and records the result in its claim.
 pub(super) fn prove(hunter: &mut Hunter<'_>, index: usize) -> Result<(), RunError> {
     let seen = &mut hunter.ledger.signs[index].about;
     let (sign, examples) = (seen.sighting.sign.clone(), seen.take_examples());
@@ -115,8 +115,8 @@ fn prove_failure(hunter: &mut Hunter<'_>, index: usize, example: &Example) -> Re
     Ok(Attempt::of(proven, otherwise))
 }
 
-/// Repeats a crash of all baseline runs, and looks for it in the first rounds of a long test. Whether it is a finding is decided at
-/// the end, but the search that follows may use up the budget.
+/// Reproduces a crash that all default-schedule runs have, and looks for it in the first rounds of a long test. Whether it is a finding is
+/// decided at the end, but this is done now because the search that follows may use up the budget.
 fn repeat_baseline_crash(
     hunter: &Hunter<'_>,
     Example { plan, run }: &Example,
@@ -209,7 +209,7 @@ fn prove_freed_accesses(
     }))
 }
 
-/// Finds out whether a run that was stopped would ever end. If it turns out to hang or to fail, that has a sign of its own.
+/// Finds out whether a stopped run would ever end. If it turns out to hang or to fail, that is recorded as a separate symptom.
 fn continue_overdue(hunter: &Hunter<'_>, example: &Example) -> Result<State, RunError> {
     let (runner, Example { plan, run }) = (&hunter.runner, example);
     let baseline = &runner.baseline;

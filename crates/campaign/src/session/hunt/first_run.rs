@@ -1,4 +1,4 @@
-//! The first detection run, which stands in for the baseline runs until something must be measured against them.
+//! The first detection run, which replaces the baseline runs (default schedule) until a failure must be compared with them.
 
 use super::hunter::{Flow, Halt, Hunter};
 use super::runner::{Basis, DEFAULT_TIMEOUT, test_timeout};
@@ -15,7 +15,7 @@ use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Policy;
 use std::time::Instant;
 
-/// A test's first run, as its hunt would make it. It is ended after `max_steps` scheduling points, if that is given.
+/// Makes a test's first detection run as its hunt would. The run is ended after `max_steps` scheduling points, if that is given.
 pub(in crate::session) fn first_detection(
     stage: &Stage,
     has_harness_thread: bool,
@@ -39,7 +39,7 @@ pub(in crate::session) fn first_detection(
     Ok(detection)
 }
 
-/// Refuses a host without instrumented code whose whole run has loaded none either.
+/// Fails if the program has no instrumented code and its complete run loaded no instrumented library or extension either.
 pub(in crate::session) fn require_sites(stage: &Stage, run: &Run) -> Result<(), deadheat_confirm::ProgramError> {
     if stage.program.is_python() && run.records.modules.len() < 2 && Outcome::of(run) == Outcome::Exit(0) {
         return Err(deadheat_confirm::ProgramError::NoExtension);
@@ -50,15 +50,15 @@ pub(in crate::session) fn require_sites(stage: &Stage, run: &Run) -> Result<(), 
     }
 }
 
-/// Whether a hunt can build on this first run without baseline runs: it did not fail, and showed nothing that those must explain.
+/// Whether a hunt can use this first run without baseline runs: it did not fail, and showed nothing that those must explain.
 pub(in crate::session) fn is_usable(run: &Run) -> bool {
     let (outcome, records) = (Outcome::of(run), &run.records);
     let has_passed = outcome == Outcome::Exit(0) && records.ended.is_some() && !records.has_stalled();
     outcome.inconclusive() || has_passed && records.misuses.is_empty() && records.freed_uses.is_empty()
 }
 
-/// Makes the first detection run in this scope, unless a suite has `given` it. If it fails, the baseline runs say how the program is
-/// to be run, and it is made again.
+/// Makes the first detection run in this scope, unless a suite has `given` it. If the run fails, the baseline runs determine how the
+/// program is to be run, and the detection run is made again.
 pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope, given: Option<Detection>) -> Flow {
     if hunter.options.client.is_some() {
         baseline_runs::ensure(hunter, true)?;
@@ -75,7 +75,7 @@ pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope, given: Option<Detect
     Ok(())
 }
 
-/// The scope of a first run that does not wait for the time limit if the program never ends. A test is expected to end.
+/// The scope of the first run: bounded in steps, in case the program never ends. A suite's test is expected to end, and runs whole.
 pub(super) fn probing_scope(hunter: &Hunter<'_>, given: Option<&Detection>) -> Scope {
     match given.is_some_and(|given| given.first.records.reached_bound()) || !hunter.runner.deadlines.is_in_suite {
         true => Scope::Probe,
@@ -90,7 +90,7 @@ pub(super) fn skip_detection(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// Makes one run under the default schedule, without the runs that list its pairs.
+/// Makes one detection run under the default schedule, without the second run that lists the racing statements.
 pub(super) fn default_run(hunter: &Hunter<'_>, executor: Executor<'_>, scope: Scope) -> Result<Detection, RunError> {
     let mut bounds = hunter.runner.rules.plan.clone();
     if hunter.runner.basis == Basis::Nothing {
@@ -101,7 +101,7 @@ pub(super) fn default_run(hunter: &Hunter<'_>, executor: Executor<'_>, scope: Sc
     Detection::first_run(executor, plan, hunter.depth.passes == Passes::ReadsFrom)
 }
 
-/// Returns false if the run fails before the baseline runs were made.
+/// Makes and processes the first detection run. Returns false if it fails before the baseline runs were made.
 fn try_to_detect(hunter: &mut Hunter<'_>, scope: Scope, given: Option<Detection>) -> Flow<bool> {
     hunter.go_on(true, "detecting")?;
     let (begun, log, stage) = (Instant::now(), Log::default(), &hunter.runner.stage);

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 /// Why the work of a hunt ends early.
 pub(super) enum Halt {
-    /// The budget, the user or a finding has ended it.
+    /// The budget has run out, the user has interrupted, or a finding has ended the hunt.
     Stopped,
     Error(HuntError),
 }
@@ -34,39 +34,39 @@ impl<E: Into<HuntError>> From<E> for Halt {
     }
 }
 
-/// The result of a step.
+/// The result of a step of a hunt. An error ends the hunt's work early.
 pub(super) type Flow<T = ()> = Result<T, Halt>;
 
-/// The time of some kinds of work, for the report.
+/// The time that a hunt has spent on each kind of work, for the report.
 #[derive(Debug, Default)]
 pub(super) struct Times {
     pub baseline: Duration,
     pub detecting: Duration,
     pub random: Duration,
     pub proving: Duration,
-    /// The directed runs that were meant as proofs and proved nothing.
+    /// The time of the directed runs that were meant as proofs and proved nothing.
     pub failed_tries: Duration,
 }
 
-/// What the first runs have established.
+/// The facts about the program that the first runs of a hunt have established.
 #[derive(Debug, Default)]
 pub(super) struct FirstRuns {
-    /// The scope of the first run that counts. It is the whole, unless the run has reached the bound of a probe.
+    /// The part of the program that the first run covered: all of it, unless the run reached the step bound of `Scope::Probe`.
     pub scope: Scope,
     pub summary: RunSummary,
     /// The first detection run, unless the baseline runs came before it.
     pub detection: Option<PreviousRun>,
-    /// The baseline is assumed from a run that passed, or that reached the bound of a probe.
+    /// Whether the baseline was assumed from a first run that passed, or that reached the step bound of `Scope::Probe`.
     pub has_passed: bool,
-    /// How detection ends under the default schedule, if that is a failure.
+    /// The outcome of the detection run under the default schedule, if it is a failure.
     pub failure: Option<deadheat_confirm::Outcome>,
-    /// Runs without deadheat that failed.
+    /// The number of native runs (without deadheat) that failed.
     pub native_failures: u32,
-    /// The budget ended during the baseline runs.
+    /// Whether the budget ended during the baseline runs.
     pub is_out_of_time: bool,
-    /// The program ends soon if its time slices are short. The summary is then that of such a run.
+    /// Whether the program ends soon if its time slices are short, as polling code does. `summary` then describes such a run.
     pub polls: bool,
-    /// The stage knows what the program uses.
+    /// Whether the stage has been configured for the resources that a complete run of the program used.
     pub is_prepared: bool,
 }
 
@@ -77,14 +77,14 @@ impl FirstRuns {
     }
 }
 
-/// What a recipe asks of the first runs and of detection.
+/// The settings that a kind of hunt chooses for its first runs and for race detection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Depth {
-    /// The passes of the first run.
+    /// The detection passes that are made for the first run.
     pub passes: Passes,
-    /// The baseline runs of a program that may not repeat, if they are cheap.
+    /// The number of default-schedule runs for a program that may be nondeterministic, if runs are cheap.
     pub baseline_runs: usize,
-    /// Other schedules than the default one are searched.
+    /// Whether schedules other than the default one are searched.
     pub varies_schedules: bool,
 }
 
@@ -92,68 +92,68 @@ pub(super) struct Depth {
 pub(super) struct Searches<'a> {
     /// The planner of the part of the program that is being searched.
     pub planner: Planner,
-    /// The planner of a long run's late edges, while it takes turns with the beginning.
+    /// The planner for the late synchronisation edges of a long run, while it alternates with the search of the run's beginning.
     pub late: Option<Planner>,
     /// The scope of the last detection run.
     pub scope: Scope,
     pub has_tried_beginning: bool,
     pub has_beginning: bool,
-    /// The recipe has come to its end.
+    /// Whether the hunt has done all its steps without being stopped.
     pub is_done: bool,
     pub journal: Journal,
     pub codes: &'a EdgeCodes<'a>,
-    /// The hashes of the functions at the edges of the test's last search.
+    /// The hashes of the functions at the synchronisation edges of the test's previous search, used to detect changed code.
     pub earlier_functions: HashSet<u64>,
-    /// Whether edges are named by their code.
+    /// Whether synchronisation edges are symbolised and classified by the code that they are in.
     pub names_edges: bool,
     /// The conflicts that detection has flagged, if its runs are costly.
     pub examined: Examined,
     /// The conflicts that the runs with stale reads have flagged.
     pub examined_when_stale: Examined,
-    /// All conflicts that were flagged.
+    /// All conflicts (a statement at a memory granule) that any detection run has flagged.
     pub flagged: HashSet<u64>,
-    /// The roles of the keys that were new to the runs of the exhaustive search.
+    /// How the exhaustive search treats each operation that its runs have found, by the operation's key.
     pub roles: HashMap<u32, Role>,
 }
 
 /// What the steps that prove and rank claims have done so far.
 #[derive(Debug, Default)]
 pub(super) struct Proofs {
-    /// The revision of the candidates at their last immediate proofs.
+    /// The revision of the candidate list when immediate proofs were last attempted.
     pub revision: u32,
-    /// The revisions of the candidates and of the cycles at the last ranking, whether that has the hand-offs and the warnings, and
-    /// whether runs were very long.
+    /// The inputs of the last ranking, used to skip an unchanged one: the revisions of the candidates and of the cycles, whether hand-offs
+    /// and warnings were included, and whether runs were very long.
     pub ranked: (u32, u32, bool, bool, bool),
     /// The time limit of the next proofs, if the run that has shown their candidates was stopped.
     pub limit_after_stop: Option<Duration>,
-    /// Some detection run was costly, so the run of a proof ends when it has shown its races.
+    /// Whether some detection run was costly, so that the run of a proof ends as soon as it has shown its races.
     pub ends_early: bool,
-    /// The pairs that a prebuilt library may order have had their first tries.
+    /// Whether the candidates that a prebuilt library may order have had their first directed runs.
     pub has_tried_library_pairs: bool,
-    /// A use of a freed block has had its further seeds.
+    /// Whether the proof of a use after free has already been retried with further seeds.
     pub has_retried_freed_use: bool,
     /// Further failing runs of searches, which may show [another bug](super::same_end).
     pub same_ends: Vec<deadheat_confirm::log::Example>,
-    /// The number of findings that have had their minimisation.
+    /// The number of findings that have been minimised.
     pub minimised: u32,
-    /// The counts of the static warnings, and those whose statements the program lacks.
+    /// The counts of the static warnings, and the warnings whose statements the program lacks.
     pub warnings: Option<(StaticWarnings, Vec<Finding>)>,
     /// The fingerprints of the findings that other tests have explained.
     pub known: HashSet<String>,
-    /// One of those is proven here too.
+    /// Whether a finding that another test has explained is proven in this hunt too.
     pub shows_known: bool,
     /// When the first real finding was proven, and the number of schedules that had been checked by then.
     pub first_finding: Option<(Instant, u32)>,
 }
 
 impl Proofs {
-    /// Whether another test has explained this race, or the channel that its data passes through.
+    /// Whether another test has already explained this race, or the unsynchronised flag that its data is passed through.
     pub fn is_known(&self, candidate: &Candidate) -> bool {
         !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
     }
 }
 
-/// See the module.
+/// The state of one hunt (one program with one input), which all its steps share.
 pub(super) struct Hunter<'a> {
     pub options: &'a Options,
     pub settings: Settings,
@@ -176,7 +176,7 @@ pub(super) struct Hunter<'a> {
 }
 
 impl Hunter<'_> {
-    /// Sets the deadline of the next work, unless the hunt must end.
+    /// Sets the deadline and the progress label for the next step. Returns `Halt::Stopped` if the hunt must end.
     pub fn go_on(&mut self, is_urgent: bool, activity: &str) -> Flow {
         self.runner.set_deadline(is_urgent);
         self.progress.phase(activity, self.runner.stage.runs());
@@ -186,12 +186,12 @@ impl Hunter<'_> {
         }
     }
 
-    /// Takes the signs of the latest runs into the ledger. Returns the number of new failures.
+    /// Moves the symptoms of the latest runs from the log into the ledger. Returns the number of new failures.
     pub fn record(&mut self) -> usize {
         self.ledger.record(self.runner.log.take())
     }
 
-    /// Does work that belongs to proofs, and counts its time.
+    /// Runs `work` and counts its duration as time spent on proofs.
     pub fn as_proof<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
         let (before, begun) = (self.times.proving, Instant::now());
         let result = work(self);
@@ -199,13 +199,13 @@ impl Hunter<'_> {
         result
     }
 
-    /// Whether a proven race gets further runs, for its failures and its other callers. With a price, a very long test gets only the
-    /// proof, unless the session fails only on harm.
+    /// Whether a proven race gets further runs, to find the failures it causes and its other callers. Under the default budget, a very long
+    /// test gets only the proof, unless the session fails only on harmful findings.
     pub fn explains_races(&self, allowance: Allowance) -> bool {
         self.runner.share.is_none() || !allowance.is_least() || self.options.fails_on > Verdict::Real
     }
 
-    /// What the planner needs to know at each turn.
+    /// A summary of the hunt's candidates and findings, from which the planner chooses its next batch.
     pub fn view(&self) -> View {
         let races = || self.ranking.races.iter().map(|index| &self.ledger.races[*index].about);
         // A race that an earlier hunt has proven and resolved has hits, and no execution here.

@@ -1,4 +1,4 @@
-//! Takes in the runs of the searches: their predictions go to the detector's lists, and their signs to the ledger.
+//! Processes the runs of the searches: their predictions go to the detector's lists, and their symptoms (signs) to the ledger.
 
 use super::hunter::{Flow, Hunter};
 use super::prove::prove;
@@ -16,11 +16,11 @@ use deadheat_report::Notice;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::Plan;
 
-/// A single program's edges are named by their code only if a run has more than this many, or locks that are made of atomics. Reading debug information takes time,
-/// and few edges are cheap to test wherever they are.
+/// A single program's synchronisation edges are classified by their code only if a run has more than this many, or has locks made of
+/// atomics. Reading debug information takes time, and few edges are cheap to test wherever they are.
 const MANY_EDGES: usize = 32;
 
-/// Takes in the detection runs under one schedule.
+/// Processes the detection runs under one schedule, and returns the observation for the planner.
 pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Result<Observation, RunError> {
     let (mut run, records) = (summary::of(&detection.first), &detection.first.records);
     hunter.searches.flagged.extend(records.suspicions.iter().flatten());
@@ -54,7 +54,7 @@ pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Re
     })
 }
 
-/// The classes of the edges in a run with full stacks.
+/// Classifies the synchronisation edges of a run that recorded their full stacks.
 fn classes(hunter: &mut Hunter<'_>, records: &Records) -> Vec<(u64, EdgeClass)> {
     let (searches, stacks) = (&mut hunter.searches, || {
         records.edge_stacks.iter().flat_map(|of| &of.record)
@@ -75,7 +75,7 @@ fn classes(hunter: &mut Hunter<'_>, records: &Records) -> Vec<(u64, EdgeClass)> 
     stacks().map(|(location, _)| (*location, class(location))).collect()
 }
 
-/// Hands the signs of a run to the ledger, and proves them.
+/// Adds the symptoms (signs) of a run to the ledger, and tries to prove them.
 fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
     if Outcome::of(run).inconclusive() && !hunter.runner.stage.stopped() {
         hunter.ledger.stopped_runs += 1;
@@ -88,7 +88,7 @@ fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
     prove(hunter)
 }
 
-/// Takes in a run without detection. For its search, it has failed only if a failure fails the test.
+/// Processes a run without detection. The planner is told that the run failed only if some failure fails the test.
 pub(super) fn plain_run(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow<Observation> {
     let (outcome, runner) = (Outcome::of(run), &hunter.runner);
     let is_passing = outcome == Outcome::Exit(0) && !run.records.ended_early && !plan.mode.detects();
@@ -105,7 +105,7 @@ pub(super) fn plain_run(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow
     Ok(observation)
 }
 
-/// Takes in a run with stale reads. Returns the conflicts that it flagged, and whether it has shown a new race.
+/// Processes a run with stale reads. Returns the conflicts that it flagged, and whether it has shown a new race.
 pub(super) fn stale_run(hunter: &mut Hunter<'_>, detection: &Detection) -> Flow<(Vec<u64>, bool)> {
     prove_signs(hunter, &detection.plan, &detection.first)?;
     // A conflict without stale reads says nothing about the same conflict with them.
@@ -116,8 +116,8 @@ pub(super) fn stale_run(hunter: &mut Hunter<'_>, detection: &Detection) -> Flow<
     Ok((detection.first.records.suspicions.concat(), has_new_race))
 }
 
-/// Takes in a run of the exhaustive search. One that shows something is judged like any other schedule. Returns whether it has
-/// shown something that the user does not accept.
+/// Processes a run of the exhaustive search. A run that shows a possible bug is judged like any other schedule. Returns whether it has
+/// shown something that neither a suppression nor the user's baseline accepts.
 pub(super) fn execution(hunter: &mut Hunter<'_>, mut made: Detection) -> Flow<bool> {
     let (first, options, outcome) = (&made.first, hunter.options, Outcome::of(&made.first));
     let cut = first.records.log.as_ref().and_then(|log| log.cut.as_ref());
@@ -147,7 +147,7 @@ pub(super) fn execution(hunter: &mut Hunter<'_>, mut made: Detection) -> Flow<bo
     Ok(outcome.inconclusive() || !hunter.ledger.has_only_accepted())
 }
 
-/// The same run under `tso` if the store buffers allow it, so that minimisation keeps to that model.
+/// Repeats a run under `tso` and returns that if it makes the same stale reads, so that minimisation stays within that model.
 fn under_tso(hunter: &Hunter<'_>, detection: Detection) -> Result<Detection, RunError> {
     let mut plan = detection.plan.clone();
     (plan.extension.weak.iter_mut()).for_each(|weak| weak.model = MemoryModel::Tso);

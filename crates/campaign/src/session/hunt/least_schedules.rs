@@ -1,4 +1,4 @@
-//! The schedules that a threaded test gets whatever its share: those of the quick effort, and eight in all.
+//! The minimum schedules that every threaded test gets, whatever its budget: those of the quick effort, and eight in all.
 
 use super::hunter::{Flow, Hunter};
 use super::intake;
@@ -11,9 +11,9 @@ use deadheat_planner::{Cost, Counts, RunEnd, Schedule, Scope};
 use deadheat_report::completeness::LEAST_SCHEDULES;
 use std::time::Instant;
 
-/// The default schedule may have run this many times again: for the beginning of a long run, and for a list of hand-offs.
+/// The number of possible repeats of the default schedule: for the beginning of a long run, and for listing hand-offs.
 const REPEATS: u32 = 2;
-/// The scheduling points that a shortened run has at least, so that its threads meet.
+/// The minimum number of scheduling points in a shortened run, so that its threads overlap.
 const LEAST_STEPS: u64 = 256;
 
 /// Whether other schedules than the default one can be run, and can differ from it.
@@ -23,8 +23,8 @@ fn has_other_schedules(hunter: &Hunter<'_>) -> bool {
     first.end == RunEnd::Passed && has_edges && !shares_files(hunter)
 }
 
-/// The default schedule lets a thread go on for as long as it can, so its later synchronisation can order what races in a native run.
-/// Two more detection runs let woken threads go first. They rarely find a lock busy, so a program that tries locks gets another.
+/// Makes two more detection runs in which woken threads go first: the default schedule runs a thread as long as it can, which can order
+/// accesses that race natively. Those runs rarely find a lock busy, so a program with try-locks gets a third.
 pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     if !has_other_schedules(hunter) {
         return Ok(());
@@ -36,7 +36,7 @@ pub(super) fn detect_in_parallel(hunter: &mut Hunter<'_>) -> Flow {
     (whole.into_iter().chain(lock_step)).try_for_each(|(schedule, steps)| examine(hunter, &schedule, steps))
 }
 
-/// Makes the runs that the search has left out. No price then lets a test pass that the quick effort fails.
+/// Runs the minimum schedules that the search has left out, so that no budget lets a test pass that the quick effort fails.
 pub(super) fn ensure(hunter: &mut Hunter<'_>) -> Flow {
     let planner = &hunter.searches.planner;
     if !planner.has_begun() || !planner.has_edge_search() || hunter.first.summary.is_long() {
@@ -55,8 +55,8 @@ pub(super) fn ensure(hunter: &mut Hunter<'_>) -> Flow {
     Ok(())
 }
 
-/// The scheduling points of each of these runs, so that together they cost about as much as the test's own share.
-/// None if whole runs cost at most twice that, since many tests check their results only at the end.
+/// The scheduling points that each of `runs` runs may take, so that together they cost about the test's own share of the budget. `None` if
+/// whole runs cost at most twice that, since many tests check their results only at the end.
 fn affordable_steps(first: &Counts, runs: u32) -> Option<u64> {
     let (affordable, wanted) = (
         first.detection_cost() + PER_TEST,
@@ -66,7 +66,7 @@ fn affordable_steps(first: &Counts, runs: u32) -> Option<u64> {
     (wanted > 2 * affordable).then(|| steps.clamp(LEAST_STEPS.into(), Scope::BEGINNING_STEPS.into()) as u64)
 }
 
-/// Makes a detection run, and proves its failures and the pairs that it leaves unordered. With `steps`, the run is a beginning of that length.
+/// Makes a detection run, and proves its failures and unordered accesses. With `steps`, the run ends after that many steps.
 fn examine(hunter: &mut Hunter<'_>, schedule: &Schedule, steps: Option<u64>) -> Flow {
     hunter.go_on(true, "detecting")?;
     let (runner, begun) = (&hunter.runner, Instant::now());

@@ -1,4 +1,4 @@
-//! The ledger has every claim of a hunt, and is its only record of results. It makes no run.
+//! The ledger holds every possible bug (claim) of a hunt with its state, and is the only record of results. It starts no runs.
 //!
 //! A search may end early, and a further failure may go without a proof, only because of a claim that [fails the
 //! test](Claim::fails_test). A claim that is excused, suppressed or perhaps in the baseline never does, so it hides no other bug.
@@ -19,48 +19,48 @@ use deadheat_report::{Finding, Notice, Remaining, Suppressions};
 use deadheat_wire::plan::{Mode, Policy};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// The most signs that get a claim. A program whose exit status or message varies freely has no end of them.
+/// The maximum number of symptoms that get a claim. A program whose exit status or message varies freely can show any number.
 const MAX_SIGNS: usize = 256;
-/// The failures that a report gets once they fail the test. Most of them have one cause.
+/// The maximum number of failures that are proven and reported once they fail the test. Most of them have the same cause.
 const MAX_FAILURES: usize = 2 * BAD_RUNS;
 
-/// Which findings fail a hunt.
+/// The user's settings that decide which findings make a hunt fail.
 #[derive(Clone, Copy)]
 pub(super) struct Acceptance<'a> {
     pub suppressions: &'a Suppressions,
-    /// A baseline accepts groups of entries, so whether it accepts a finding is known only at the end.
+    /// Whether the user gave a baseline. It accepts groups of entries, so whether it accepts a finding is known only at the end.
     pub has_baseline: bool,
     pub fails_on: Verdict,
 }
 
-/// See the module.
+/// All possible bugs (claims) of a hunt with their states: races, static warnings, lock cycles and observed symptoms.
 pub(super) struct Ledger<'a> {
     pub races: Vec<Claim<Race>>,
     pub warnings: Vec<Claim<Warning>>,
     pub cycles: Vec<Claim<Cycle>>,
     pub signs: Vec<Claim<Seen>>,
-    /// The runs that have passed.
+    /// A record of which kinds of runs have passed.
     pub passed: Passed,
-    /// A repeated run that passes, if every baseline run fails.
+    /// A reproduced run that passes, if every run under the default schedule fails.
     pub passing_proof: Option<Proof>,
-    /// Runs without detection that a limit stopped.
+    /// The number of runs without detection that a limit stopped.
     pub stopped_runs: u32,
-    /// The misuses, and the other signs, that came after [`MAX_SIGNS`].
+    /// The numbers of misuses and of other symptoms that were dropped because [`MAX_SIGNS`] was reached.
     pub dropped: (u64, u32),
-    /// An earlier hunt of this program and input has attributed a failure to a race.
+    /// Whether an earlier hunt of this program and input has attributed a failure to a race.
     pub has_stored_harm: bool,
     acceptance: Acceptance<'a>,
-    /// The positions of the predicted races, by fingerprint.
+    /// The indices in `races` of the predicted races, by fingerprint.
     predicted: HashMap<String, usize>,
     /// The fingerprints of the entries that each rule has suppressed.
     suppressed: BTreeMap<String, BTreeSet<String>>,
     has_suppressed_race: bool,
-    /// A claim seemed to fail the test, and the report has no finding that does.
+    /// Whether a claim seemed to fail the test, although the final report has no finding that does.
     has_lost_finding: bool,
     runs: u64,
 }
 
-/// A claim of any kind, as far as the verdict needs it.
+/// The part of a claim of any kind that the hunt's verdict depends on.
 struct Standing {
     state: State,
     fails_test: bool,
@@ -94,7 +94,7 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    /// Makes claims of the signs in a log. Returns the number of failures that searches have shown for the first time.
+    /// Adds the symptoms in a run log as claims. Returns the number of failures that searches have shown for the first time.
     pub fn record(&mut self, entries: Entries) -> usize {
         let mut news = 0;
         for mut sighting in entries.sightings {
@@ -121,7 +121,7 @@ impl<'a> Ledger<'a> {
         news
     }
 
-    /// The position of a sign's claim.
+    /// The index in `signs` of the claim for this symptom.
     pub fn position(&self, sign: &Sign) -> Option<usize> {
         self.signs
             .iter()
@@ -142,7 +142,7 @@ impl<'a> Ledger<'a> {
         index
     }
 
-    /// Whether a rule suppresses this finding. It is then counted under that rule.
+    /// The rule that suppresses this finding, if any. The finding is then counted under that rule.
     pub fn suppresses(&mut self, finding: &Finding) -> Option<String> {
         let rule = self.acceptance.suppressions.suppresses(finding)?;
         self.count_suppressed(&rule, finding);
@@ -154,7 +154,7 @@ impl<'a> Ledger<'a> {
         entries.insert(finding.fingerprint.clone());
     }
 
-    /// Excuses a race that a rule suppresses. It may turn out to cause any failure, so none of those is sure to fail the test.
+    /// Marks a race as suppressed. It may turn out to cause any failure, so no failure is then sure to fail the test.
     pub fn suppress_race(&mut self, index: usize) {
         self.races[index].decided = Some(State::Excused(Excuse::Suppressed));
         self.has_suppressed_race = true;
@@ -222,7 +222,7 @@ impl<'a> Ledger<'a> {
         self.standings().any(|claim| claim.state == State::Proven)
     }
 
-    /// The number of signs that are proven.
+    /// The number of observed symptoms (signs) that are proven.
     pub fn proven_signs(&self) -> usize {
         self.signs.iter().filter(|claim| claim.state() == State::Proven).count()
     }
@@ -262,7 +262,7 @@ impl<'a> Ledger<'a> {
                 .any(|claim| claim.state() == State::Proven && is_bug(claim))
     }
 
-    /// Whether all that runs have shown is suppressed, or may be in the baseline.
+    /// Whether everything that runs have shown is suppressed, or may be in the user's baseline.
     pub fn has_only_accepted(&self) -> bool {
         let is_doubtful = |claim: &Claim<Seen>| {
             let is_open = claim.about.sighting.is_sought && claim.state() == State::Open;
@@ -276,7 +276,7 @@ impl<'a> Ledger<'a> {
         (self.acceptance.has_baseline || !self.acceptance.suppressions.is_empty()) && !self.fails_test()
     }
 
-    /// Adds to the planner's view what may end a search early.
+    /// Fills in the fields of the planner's view that may end a search early: which kinds of finding fail the test.
     pub fn describe(&self, view: &mut View) {
         let staleness = || self.failing().filter_map(Seen::staleness);
         view.fails_test = self.fails_test();
@@ -287,8 +287,8 @@ impl<'a> Ledger<'a> {
         view.stale_failure_on_x86 = stale.map(|staleness| staleness == Staleness::OnX86);
     }
 
-    /// The next sign that needs an attempt at a proof. Until the hunt `is_ending`, only those of searches do: the others are
-    /// mostly consequences of the finding whose proof has shown them. Stalls have a step of their own.
+    /// The index of the next symptom to prove. Until the hunt `is_ending`, only symptoms from searches qualify: the others are mostly
+    /// consequences of the finding whose proof showed them. Stalls are handled in a separate step.
     pub fn due(&self, is_ending: bool) -> Option<usize> {
         let has_misuse = self.signs.iter().any(|claim| claim.about.misuse.is_some());
         self.signs.iter().position(|claim| {
@@ -317,7 +317,7 @@ impl<'a> Ledger<'a> {
         })
     }
 
-    /// The proven claim whose finding covers this failure of the sign at `index`, in a run with this staleness.
+    /// The proven claim whose finding covers the failure in `example`, a run of the symptom at `index` with these stale reads.
     pub fn cause_of(&self, index: usize, example: &Example, staleness: Staleness) -> Option<ClaimId> {
         let (Example { plan, run }, seen) = (example, &self.signs[index].about);
         let end = BadEnd::of(run);
@@ -352,7 +352,7 @@ impl<'a> Ledger<'a> {
             .or_else(|| self.signs.iter().enumerate().position(covers).map(ClaimId::Sign))
     }
 
-    /// The state of a failure that needs no proof of its own, or can have none.
+    /// The state for a failure that needs no proof of its own or exceeds the limit on proofs. `None` if it should be proven.
     pub fn without_proof(&self, index: usize, example: &Example) -> Option<State> {
         let (claim, staleness) = (&self.signs[index], Staleness::of(&example.plan, &example.run));
         let is_further = match claim.about.sighting.is_sought && staleness == Staleness::None {
@@ -367,7 +367,7 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    /// Gives a sign the failure that its proof has shown. Returns whether no other claim covers that.
+    /// Records the proven failure of the symptom at `index`. Returns false if another claim already covers that failure.
     pub fn set_failure(&mut self, index: usize, failure: ProvenFailure) -> bool {
         let example = Example {
             plan: failure.proof.plan.clone(),
@@ -390,8 +390,8 @@ impl<'a> Ledger<'a> {
         true
     }
 
-    /// Compares the claims with the findings of the report, which has had the last word on suppressions and has those of earlier hunts
-    /// too. Returns what remains of the latter.
+    /// Reconciles the claims with the report's findings, which have the final suppressions and include those of earlier hunts. Returns the
+    /// count of unproven races from earlier hunts, if there are any, as remaining work.
     pub fn close(&mut self, findings: &[Finding]) -> Option<Remaining> {
         let unproven = findings.iter().filter(|finding| finding.unproven.is_some());
         let mut unproven = BTreeSet::from_iter(unproven.map(|finding| finding.fingerprint.as_str()));
@@ -424,7 +424,7 @@ impl<'a> Ledger<'a> {
         self.has_proof() || self.has_stored_harm || self.has_suppressed_race
     }
 
-    /// The failures that runs have shown, and that are neither proven nor excused.
+    /// The failures that runs have shown, and that are neither proven nor exempt from proof.
     pub fn unproven_failures(&self) -> impl Iterator<Item = &Seen> {
         let is_unproven = |claim: &&Claim<Seen>| match (&claim.about.sighting.sign, claim.state()) {
             (_, State::Unproven) => true,
@@ -435,7 +435,7 @@ impl<'a> Ledger<'a> {
         self.signs.iter().filter(is_unproven).map(|claim| &claim.about)
     }
 
-    /// What the claims leave undone. A hunt is complete if there is nothing, and its searches are done.
+    /// The work that the claims leave undone. A hunt is complete if this is empty and its searches are done.
     pub fn remaining(&self) -> Vec<Remaining> {
         let stalls = self
             .signs
