@@ -12,7 +12,7 @@ pub mod process;
 
 use std::process::ExitCode;
 
-/// What a command comes to; the error is printed as it stands.
+/// The result of an xtask command. An error is printed without further formatting.
 pub type Outcome = Result<(), Box<dyn std::error::Error>>;
 
 /// Calls `run` with the command's name and its arguments, and prints its error.

@@ -16,14 +16,14 @@ pub const VERSIONS: [u32; 5] = [19, 20, 21, 22, 23];
 /// The versions that every build has: those of the clang that we build with, and of the current rustc.
 const ALWAYS_BUILT: [u32; 2] = [22, 23];
 
-/// A shared object in the folder of each version.
+/// A shared object that runs inside LLVM, and is built once for each version of LLVM.
 struct Part {
     file: &'static str,
     /// The part's C++ files, below `crates`.
     sources: &'static [&'static str],
-    /// The crate with its Rust code.
+    /// The crate with the part's Rust code, if it has any.
     library: Option<&'static str>,
-    /// The function that its loader looks up.
+    /// The name of the function that the part exports for the program that loads it.
     entry: &'static str,
 }
 
@@ -103,8 +103,8 @@ pub fn compile(versions: &[u32]) -> Outcome {
     Ok(())
 }
 
-/// Links the parts with the static libraries in `release`, and installs them with their host. Other versions are removed,
-/// since they would not match the runtime.
+/// Links the LLVM-dependent parts with the static libraries in `release`, and installs them with their host program. Parts for other LLVM
+/// versions are removed, since they would not match the runtime.
 pub fn install(versions: &[u32], release: &Path, dist: &Path) -> Outcome {
     for major in VERSIONS {
         let folder = dist.join(part::LLVM).join(major.to_string());
@@ -148,7 +148,7 @@ fn link(part: &Part, major: u32, release: &Path) -> Result<PathBuf, Box<dyn Erro
     Ok(linked)
 }
 
-/// Copies a file only if its contents differ, because caches depend on its time.
+/// Copies a file only if its contents differ, because caches depend on its modification time.
 fn update(from: &Path, to: &Path) -> Outcome {
     match fs::read(to).ok() == Some(fs::read(from)?) {
         true => Ok(()),

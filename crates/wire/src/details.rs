@@ -5,77 +5,78 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The most steps of a trace.
+/// The maximum number of steps in a trace.
 pub const MAX_STEPS: u64 = 20_000;
 
-/// A fact about one step of a trace. A later one of the same kind replaces it.
+/// An additional fact about one step of a trace. A later detail of the same kind for that step replaces the earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StepDetail {
-    /// The accessed scalar when the thread went on to access it.
+    /// The value of the accessed scalar when the thread resumed to make the access.
     Before(u64),
-    /// The written scalar at the next event of the run.
+    /// The value of the written scalar at the next event of the run.
     After(u64),
     /// The locks that the thread holds.
     Holds(Vec<Held>),
     /// The address of the heap block of the async task or coroutine that the thread runs.
     Task(u64),
-    /// A signal has ended the wait, and its call has failed with `EINTR`.
+    /// A signal interrupted the thread's wait, and the waiting call failed with `EINTR`.
     Interrupted,
 }
 
 /// An async function or coroutine that is suspended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspendedTask {
-    /// Where it is suspended.
+    /// The stack at which the task is suspended.
     pub stack: Stack,
-    /// What holds its state.
+    /// The memory that holds the task's state.
     pub memory: Memory,
 }
 
 /// The locking or atomic operations that were made from one stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SynchronisingCall {
-    /// The stack.
+    /// The call stack from which the operations were made.
     pub stack: Stack,
-    /// Whether they are atomic operations, so that the first address of the stack is a site's own.
+    /// Whether the operations are atomic. The stack then begins with the address of an instrumented access, not with a return address.
     pub is_atomic: bool,
-    /// Whether one of them was made while there was another thread.
+    /// Whether any of the operations was made while another thread existed.
     pub is_concurrent: bool,
-    /// Whether another thread that existed at the time used one of their objects too.
+    /// Whether another thread that existed at the time also used one of the locks or atomics that these operations used.
     pub is_contended: bool,
 }
 
 /// The sampled uses of memory and locks in one process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharing {
-    /// One for each stack.
+    /// The sampled accesses and locking operations, with one entry for each stack.
     pub uses: Vec<SampledUse>,
-    /// One for each address, without repetitions.
+    /// For each sampled address, which entries of `uses` touched it. Equal states are listed once.
     pub states: Vec<SharedState>,
-    /// The samples whose addresses found no room.
+    /// The number of samples that were dropped because the table of addresses was full.
     pub dropped: u64,
 }
 
 /// The accesses or locking operations that were made from one stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SampledUse {
-    /// The stack.
+    /// The call stack from which the operations were made.
     pub stack: Stack,
-    /// Whether the first address of the stack is a site's own.
+    /// Whether the stack begins with the address of an instrumented access, and not with a return address.
     pub at_site: bool,
-    /// Whether they write or lock.
+    /// Whether the operations are writes or take a lock.
     pub writes: bool,
-    /// Whether they lock or are atomic.
+    /// Whether the operations are atomic or take a lock.
     pub synchronises: bool,
-    /// Each thread that made one, with a bit for each thread beside it. Numbers are taken modulo 64.
+    /// Each thread that made such an operation, with a bit set of the threads that existed concurrently. Thread numbers are taken modulo
+    /// 64.
     pub threads: Vec<(u8, u64)>,
 }
 
-/// What has used one variable or lock.
+/// Which stacks have used one variable or lock, and whether several threads did.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SharedState {
-    /// Positions in [`Sharing::uses`].
+    /// The stacks that used the variable or lock, as indices into [`Sharing::uses`].
     pub uses: BTreeSet<u32>,
-    /// Whether more than one thread has used it.
+    /// Whether more than one thread has used the variable or lock.
     pub has_two_threads: bool,
 }

@@ -1,4 +1,5 @@
-//! The settings that plans gained after layout 23.
+//! The settings that were added to plans after layout 23. A plan tells the runtime how to make one run; a layout is a version of its
+//! encoding.
 //!
 //! They follow the plan's own bytes, and are left out if they have their default values, so the encoding of an old plan
 //! is unchanged. Those of layout 25 follow in the same way, as [`Second`], and then those of layouts 26 and 27.
@@ -8,27 +9,27 @@ use crate::weak::Weak;
 use deadheat_model::execution::{AimOrder, Script};
 use serde::{Deserialize, Serialize};
 
-/// See the module.
+/// The settings of a run's plan that were added after version 23 of the encoding. They are appended, and omitted at their default values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Extension {
-    /// What is known about how the program ends.
+    /// Whether and when the program is expected to end by itself.
     pub ending: Ending,
-    /// A freed block is the next one of its size to be allocated, by any thread. There is no quarantine.
+    /// Whether a freed heap block is reused at once, by any thread's next allocation of its size, without a quarantine.
     pub reuses_blocks: bool,
-    /// Atomic loads may be stale.
+    /// The weak-memory settings, if atomic loads may read stale values.
     pub weak: Option<Weak>,
-    /// The settings of layout 25.
+    /// The settings that were added in version 25 of the plan's encoding.
     #[serde(skip)]
     pub second: Second,
-    /// The settings of layout 26.
+    /// The settings that were added in version 26 of the plan's encoding.
     #[serde(skip)]
     pub third: Third,
-    /// The settings of layout 27.
+    /// The settings that were added in version 27 of the plan's encoding.
     #[serde(skip)]
     pub fourth: Fourth,
 }
 
-/// The settings that plans gained after layout 26.
+/// The settings of a run's plan that were added after version 26 of its encoding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fourth {
     /// The run ends as a deadlock at a [long timeout](crate::record::LongTimeout) that follows a missed signal.
@@ -37,128 +38,138 @@ pub struct Fourth {
     pub has_early_signals: bool,
 }
 
-/// The settings that plans gained after layout 25. They are released, so further ones belong in [`Fourth`].
+/// The settings of a run's plan that were added in version 26 of its encoding. That version is released, so new ones belong in [`Fourth`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Third {
     /// A call of the C library that uses shared state is a scheduling point.
     pub schedules_calls: bool,
-    /// A sleep or timed wait expires after this many nanoseconds at the earliest. The delay counts as a stall.
+    /// The minimum nanoseconds after which a sleep or timed wait expires. The added delay counts as a stall (time that passes while a
+    /// thread could run).
     pub min_wait_ns: u64,
     /// A process records the hashes of the files that it has written.
     pub hashes_written_files: bool,
-    /// A process with threads ends soon after its [cost](deadheat_model::cost) has reached this; 0 if it does not.
+    /// A process with threads is ended soon after its [cost](deadheat_model::cost) reaches this value. 0 means no limit.
     pub max_cost: u64,
-    /// A `fork` has edges with the unlocks of other threads.
+    /// Whether the edge search treats a `fork` as conflicting with the unlocks of other threads, and so tries both orders.
     pub has_fork_edges: bool,
-    /// So has a try-lock, with those of its lock.
+    /// Whether the edge search treats a try-lock as conflicting with the unlocks of its lock, and so tries both orders.
     pub has_try_lock_edges: bool,
-    /// After about this many scheduling points, near deadlines no longer wait for the threads that run. That is a stall. 0 for never.
+    /// After about this many scheduling points, timed waits with a near deadline expire although other threads can still run. The skipped
+    /// time counts as a stall. 0 means never.
     pub hurries_after: u64,
-    /// A run that is directed at a race postpones threads only before accesses to this address.
+    /// If set, a run that tries to provoke a race pauses threads only before accesses to this address.
     pub postpones_at: Option<u64>,
-    /// In a run that lasts longer than this, work is a stall even under a [`StallLimit`] without fast steps.
+    /// Once a run has lasted this many virtual nanoseconds, the time of its work counts as a stall, even under a [`StallLimit`] without
+    /// fast steps.
     pub overdue_ns: Option<u64>,
-    /// A run that is directed at a cycle ends about this many scheduling points after threads have come to all its places; 0 if it does not.
+    /// A run that tries to provoke a lock cycle ends about this many scheduling points after threads have reached all places of the cycle.
+    /// 0 means no limit.
     pub steps_at_cycle: u64,
-    /// The first time that all threads are blocked, this one wakes up spuriously.
+    /// The thread that wakes up spuriously the first time that all threads are blocked.
     pub wakes_when_stuck: Option<deadheat_model::ThreadId>,
-    /// Each access at a target behaves as if it were made under this lock.
+    /// If set, each access by one of the plan's target statements behaves as if it were made under this lock.
     pub added_lock: Option<AddedLock>,
     /// No thread is preempted in this region. The run must be traced.
     pub atomic_region: Option<AtomicRegion>,
-    /// A run that is directed at a race may postpone a thread for this many scheduling points, until that was in vain once.
+    /// The scheduling points for which a run that tries to provoke a race may pause a thread. This higher limit applies until one pause has
+    /// used it up in vain.
     pub first_patience: u64,
-    /// It applies if the script has an aim.
+    /// The order of the other threads when the script aims to put one thread's access directly after another's write. Unused without an
+    /// aim.
     pub aim_order: AimOrder,
-    /// The first thread runs a test, and the main thread only waits for it. Run 1 checks no access while there is no further thread.
+    /// Whether the first created thread runs a test while the main thread only waits for it. The first detection run then checks no access
+    /// while there is no further thread.
     pub has_harness_thread: bool,
 }
 
-/// What a thread does from one operation to another. Each is named by a [key](crate::weak::AtomicOperation::keys) of its stack.
+/// A section of a thread's execution in which it is not preempted. Its first and last operation are each identified by a
+/// [key](crate::weak::AtomicOperation::keys) of the call stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AtomicRegion {
-    /// The first operation.
+    /// The hash of the call stack of the region's first operation.
     pub from: u64,
-    /// The last operation.
+    /// The hash of the call stack of the region's last operation.
     pub to: u64,
-    /// A thread that takes another path leaves the region after this many operations.
+    /// The number of operations after which a thread leaves the region if it takes a path that does not reach `to`.
     pub max_steps: u32,
 }
 
-/// Where a lock is that the program does not take by itself.
+/// The location of a lock that the runtime takes around chosen accesses, although the program itself does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AddedLock {
-    /// At this address.
+    /// The lock is at this address.
     At(u64),
-    /// At this distance from the accessed address, in the same object.
+    /// The lock is at this offset from the accessed address, in the same object.
     Beside(i64),
 }
 
-/// The settings that plans gained after layout 24. They are released.
+/// The settings of a run's plan that were added in version 25 of its encoding. That version is released, so they must not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Second {
     /// Freed blocks stay in quarantine until allocations of their size need them. A run of `Mode::Statements` then records
     /// the accesses to them.
     pub keeps_freed_blocks: bool,
-    /// The run ends right after this many observations; 0 if it does not.
+    /// The run ends right after it has observed this many races, misuses or uses of freed blocks. 0 means no limit.
     pub ends_after: u32,
-    /// A debugger steps through the run, so no code is made to fault.
+    /// Whether a debugger steps through the run. The runtime then makes no code fault on purpose.
     pub is_debugged: bool,
     /// Restricts the virtual time that passes while a thread could run.
     pub stall_limit: Option<StallLimit>,
-    /// The run ends about this many scheduling points after its first thread was created; 0 if it does not.
+    /// The run ends about this many scheduling points after its first thread was created. 0 means no limit.
     pub max_steps: u64,
-    /// It is a test command's real run, which cannot be repeated. Time is real, and a run of `Mode::Statements` checks all memory.
+    /// Whether this is a test command's own run, which deadheat only observes and cannot repeat. Time is then real, and a run of
+    /// `Mode::Statements` checks all memory.
     pub is_observed: bool,
-    /// Random weak choices include spurious wake-ups, and the choice of the waiter that a signal wakes.
+    /// Whether the random weak-memory choices also include spurious wake-ups, and which waiter a signal wakes.
     pub varies_wake_ups: bool,
-    /// It is a run of the exhaustive search. Its weak choices must be `Choices::Scripted`.
+    /// The steps to follow, if this is a run of the exhaustive search. The plan's weak-memory choices must then be `Choices::Scripted`.
     pub script: Option<Script>,
     /// The run records which locks and atomics are contended, and which statements share state. It needs `Mode::Schedule`.
     pub records_contention: bool,
 }
 
-/// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.
+/// A limit on stalls: virtual time that passes while a thread could run. It restricts when sleeps and timed waits expire, not the order of
+/// runnable threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StallLimit {
-    /// The time that the policy may skip in all to end sleeps and timed waits.
+    /// The total nanoseconds that the scheduling policy may skip in order to end sleeps and timed waits.
     pub ns: u64,
-    /// This many operations take almost no time, so that no deadline passes while threads work. With 0, work takes its usual
-    /// time, and that time is no stall.
+    /// The number of operations that take almost no virtual time, so that no deadline passes while threads work. With 0, work takes its
+    /// usual time, which does not count as a stall.
     pub fast_steps: u64,
 }
 
-/// What the baseline runs showed about the end of a program.
+/// Whether and when a program ends by itself, as its runs under the default schedule showed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
-    /// Nothing: a run that does not end is stopped by the time limit.
+    /// Nothing is known, so a run that does not end is stopped by the time limit.
     #[default]
     Unknown,
-    /// It ends by itself, so a run that idles or only repeats itself is stuck.
+    /// The program ends by itself, so a run that idles or only repeats itself is stuck.
     Expected {
-        /// The virtual time of a baseline run.
+        /// The virtual nanoseconds that a run under the default schedule takes.
         virtual_ns: u64,
-        /// A run may repeat itself this many times longer than usual.
+        /// The factor by which a run may repeat itself for longer than usual before it counts as stuck.
         patience: u64,
     },
-    /// It may never end. A run with threads is ended when they all idle, or at a bound.
+    /// The program may never end. A run with threads is ended when all of them idle, or at a limit of scheduling points.
     Bounded {
-        /// Scheduling points after the first thread was created.
+        /// The limit of scheduling points, counted from the creation of the first thread.
         steps: u64,
     },
-    /// As [`Ending::Expected`], and a baseline run has ended under control.
+    /// Like [`Ending::Expected`], with measurements of a run that ended under deadheat's default schedule.
     Measured {
-        /// The virtual time of that run.
+        /// The virtual nanoseconds of the measured run.
         virtual_ns: u64,
-        /// A run may repeat itself this many times longer than usual.
+        /// The factor by which a run may repeat itself for longer than usual before it counts as stuck.
         patience: u64,
-        /// The scheduling points of all processes of that run.
+        /// The number of scheduling points in all processes of the measured run.
         steps: u64,
     },
 }
 
 impl Ending {
-    /// The virtual time of a baseline run and the patience, if the program ends by itself.
+    /// The `virtual_ns` and `patience` of a program that ends by itself; `None` if it is not known to end.
     pub fn expected(self) -> Option<(u64, u64)> {
         match self {
             Ending::Expected { virtual_ns, patience }
@@ -169,7 +180,7 @@ impl Ending {
         }
     }
 
-    /// The program ends after this much virtual time.
+    /// The ending of a program that is expected to end by itself after this many virtual nanoseconds.
     pub fn after(virtual_ns: u64) -> Ending {
         Ending::Expected {
             virtual_ns,
@@ -179,13 +190,13 @@ impl Ending {
 }
 
 impl Plan {
-    /// The same plan for a program with this ending.
+    /// Returns the plan with this expectation of how the program ends.
     pub fn with_ending(mut self, ending: Ending) -> Plan {
         self.extension.ending = ending;
         self
     }
 
-    /// The same plan with a bound on stalls.
+    /// Returns the plan with a limit on stalls, the virtual time that passes while a thread could run.
     pub fn with_stall_limit(mut self, limit: StallLimit) -> Plan {
         self.extension.second.stall_limit = Some(limit);
         self

@@ -1,28 +1,28 @@
-//! Reads the formats of `printf` and `scanf`, for the pass where they are constants and for the runtime where they are not.
+//! Parses the format strings of `printf` and `scanf`. The compiler pass uses it for constant formats, and the runtime for the others.
 
 use alloc::vec::Vec;
 
-/// How an argument is passed and used.
+/// How an argument of `printf` is passed and used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Argument {
-    /// An integer or a pointer that is not followed.
+    /// An integer, or a pointer that is not dereferenced.
     Integer,
     /// A `double`.
     Double,
     /// A `long double`.
     LongDouble,
-    /// A string, of which so much is printed.
+    /// A string, with the limit on the characters that are printed.
     String(Precision),
 }
 
-/// The most characters of a string that are printed.
+/// The maximum number of characters that `printf` prints of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Precision {
-    /// All of them.
+    /// The whole string is printed.
     Unlimited,
-    /// This many.
+    /// At most this many characters are printed, as with `%.12s`.
     Fixed(u32),
-    /// As many as the previous argument says, unless that is negative.
+    /// The previous argument gives the limit, as with `%.*s`. A negative one means no limit.
     Previous,
 }
 
@@ -60,8 +60,8 @@ fn precision(modifiers: &[u8]) -> Precision {
     }
 }
 
-/// The bytes that each conversion of `scanf` stores, with 0 for a string. The list ends at a conversion that is not standard, and at
-/// `%n`, which the result does not count.
+/// The number of bytes that each conversion of a `scanf` format stores, with 0 for a string. The list ends at a conversion that is not
+/// standard, and at `%n`, which the return value of `scanf` does not count.
 pub fn scanned_sizes(mut format: &[u8]) -> Vec<u64> {
     let mut sizes = Vec::new();
     while let Some(start) = format.iter().position(|byte| *byte == b'%') {

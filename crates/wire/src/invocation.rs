@@ -14,63 +14,63 @@ use serde::{Deserialize, Serialize};
 
 /// The environment variable that names the directory.
 pub const VARIABLE: &str = "DEADHEAT_COMMAND";
-/// See the module.
+/// The file with the plan for the observed runs. The tool writes it, and its modification time is when the test command began.
 pub const PLAN: &str = "plan";
-/// See the module.
+/// The file with the first bytes of each observed run's record file. The tool writes it.
 pub const HEADER: &str = "header";
-/// See the module.
+/// The directory in which programs save copies of files, each named by the file's version.
 pub const COPIES: &str = "copies";
-/// See the module.
+/// The directory that has one subdirectory for each program that the test command started, named by the invocation's id.
 pub const INVOCATIONS: &str = "invocations";
 /// The file with an encoded [`Command`].
 pub const COMMAND: &str = "command";
-/// The file with what the program got on standard input. It is locked while it grows.
+/// The file with the program's standard input. It is locked while it grows.
 pub const STDIN: &str = "stdin";
 /// The record file of an observed run.
 pub const RECORD: &str = "record";
-/// The size of that file, which is sparse.
+/// The size of an observed run's record file, which is sparse.
 pub const RECORD_SIZE: u64 = 256 << 20;
-/// The start of the name of a [`PathState`].
+/// The prefix of the name of each file that holds a [`PathState`].
 pub const PATH: &str = "path-";
-/// The most bytes that are kept of a file or of standard input. One more shows that there were too many.
+/// The maximum number of bytes that are kept of a file or of standard input. One further byte is kept to show that the limit was exceeded.
 pub const MAX_BYTES: u64 = 64 << 20;
-/// The most paths that one process records.
+/// The maximum number of paths that one process records.
 pub const MAX_PATHS: u32 = 10_000;
 
 /// The names of empty files that say what a program did. Those that end in a dash are followed by a number.
 pub mod marker {
-    /// It created a thread that was not observed.
+    /// The program created a thread that was not observed.
     pub const THREADS: &str = "threads";
-    /// It bound a stream socket to the address with this key.
+    /// The program bound a stream socket. The number after the dash identifies the address.
     pub const BOUND: &str = "bound-";
-    /// It accepted a connection at the address with this key.
+    /// The program accepted a connection. The number after the dash identifies the address.
     pub const ACCEPTED: &str = "accepted-";
-    /// It connected to the address with this key.
+    /// The program connected a socket. The number after the dash identifies the address.
     pub const CONNECTED: &str = "connected-";
-    /// It exited. The number is the process id times 256, plus the status.
+    /// The program exited. The number after the dash is the process id times 256, plus the exit status.
     pub const EXITED: &str = "exited-";
-    /// At its exit, its standard input was a file that it had not advanced in.
+    /// When the program exited, its standard input was a file whose position had not advanced.
     pub const STDIN_UNREAD: &str = "stdin-unread";
-    /// An argument names a pipe.
+    /// An argument of the program names a pipe.
     pub const PIPE: &str = "pipe";
-    /// It used too many paths, or something could not be written.
+    /// The recording is incomplete: the program used too many paths, or something could not be written.
     pub const LOST: &str = "lost";
-    /// The runtime refused to observe the process with this id, which then ran natively.
+    /// The runtime refused to observe a process, which then ran natively. The number after the dash is its process id.
     pub const REFUSED: &str = "refused-";
 }
 
 /// How a program was started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// The id of the nearest invocation among its ancestors; 0 if there is none.
+    /// The id of the nearest recorded invocation among the process's ancestors; 0 if there is none.
     pub parent: u32,
-    /// Its process id.
+    /// The program's process id.
     pub process: u32,
-    /// Nanoseconds since the epoch.
+    /// The time at which the program started, in nanoseconds since the Unix epoch.
     pub started: u64,
-    /// The executable.
+    /// The path of the executable.
     pub file: Vec<u8>,
-    /// The [`version`] of that file. There is a copy of it if the command has made it.
+    /// The [`version`] of the executable. A copy of the executable is kept if the test command has built it.
     pub version: u64,
     /// The working directory.
     pub directory: Vec<u8>,
@@ -78,40 +78,40 @@ pub struct Command {
     pub arguments: Vec<Vec<u8>>,
     /// The environment, as `NAME=VALUE`.
     pub environment: Vec<Vec<u8>>,
-    /// The device and inode of its standard output, unless that is a device itself.
+    /// The device and inode of the program's standard output, unless that is a device itself.
     pub stdout: Option<(u64, u64)>,
 }
 
 impl Command {
-    /// The contents of its file.
+    /// Encodes the command as the contents of an invocation's `command` file.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_vec(self).unwrap_or_default()
     }
 
-    /// None if the file is cut short.
+    /// Decodes the contents of an invocation's `command` file. Returns `None` if the file is truncated.
     pub fn decode(bytes: &[u8]) -> Option<Command> {
         postcard::from_bytes(bytes).ok()
     }
 }
 
-/// What was at a path when a program first used it. Its file has these fields, then the path and a NUL. After that come the
-/// target of a symbolic link, or the entries of a directory that was read, as `getdents64` returns them.
+/// The state of a path when a program first used it. On disk, these fields are followed by the path and a NUL. After that comes the target
+/// of a symbolic link, or the entries of a directory that was read, as `getdents64` returns them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathState {
-    /// Whether the program went on to read it in this state. For a file, there is then a copy unless it is too large.
+    /// Whether the program went on to read the path in this state. For a file, a copy is then kept unless it is too large.
     pub is_read: bool,
-    /// The file's type and permissions; 0 if there was none.
+    /// The file's type and permissions; 0 if no file existed at the path.
     pub mode: u32,
-    /// Its size.
+    /// The size of the file in bytes.
     pub size: u64,
-    /// Its [`version`].
+    /// The [`version`] of the file, which changes whenever the file does.
     pub version: u64,
 }
 
 impl PathState {
-    /// The length of its encoding.
+    /// The length in bytes of an encoded `PathState`.
     pub const SIZE: usize = 21;
-    /// The program has created it with a random name, so it is no input.
+    /// The state of a file that the program created with a random name, and that is therefore no input.
     pub const TEMPORARY: PathState = PathState {
         is_read: true,
         mode: 0,
@@ -119,7 +119,7 @@ impl PathState {
         version: 0,
     };
 
-    /// Its first byte is `is_read`.
+    /// Encodes the state. The first byte is `is_read`.
     pub fn encode(self) -> [u8; PathState::SIZE] {
         let mut bytes = [self.is_read.into(); PathState::SIZE];
         bytes[1..5].copy_from_slice(&self.mode.to_le_bytes());
@@ -128,7 +128,7 @@ impl PathState {
         bytes
     }
 
-    /// The state at the start of these bytes, and the rest of them.
+    /// Decodes the state at the start of `bytes`, and returns it with the remaining bytes.
     pub fn decode(bytes: &[u8]) -> Option<(PathState, &[u8])> {
         let (is_read, rest) = bytes.split_first()?;
         let (mode, rest) = rest.split_first_chunk()?;
@@ -155,13 +155,13 @@ pub fn version(device: u64, inode: u64, size: u64, changed: u64) -> u64 {
     hash([device, inode, size, changed].into_iter().flat_map(u64::to_le_bytes))
 }
 
-/// The soft limit of `RLIMIT_LOCKS` under a command. Linux does not enforce that limit, and every child inherits it. So it
-/// leads to the directory also where the environment was cleared.
+/// A reference to the recording directory of a test command, stored in the soft limit of `RLIMIT_LOCKS`. Linux does not enforce that limit,
+/// and every child inherits it, so a program finds the directory even if its environment was cleared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark {
     /// The process id of the tool.
     pub tool: u32,
-    /// The tool's descriptor of the directory.
+    /// The tool's file descriptor of the recording directory.
     pub descriptor: u32,
     /// The id of the nearest invocation among the process and its ancestors; 0 if there is none.
     pub invocation: u32,
@@ -173,13 +173,13 @@ impl Mark {
     const MAX_DESCRIPTOR: u32 = (1 << 12) - 1;
     const MAGIC: u64 = 0x63;
 
-    /// The limit. A descriptor that does not fit leads nowhere.
+    /// Encodes the mark as a value for `RLIMIT_LOCKS`. If the descriptor is too large to fit, the result does not lead to the directory.
     pub fn encode(self) -> u64 {
         let place = u64::from(self.tool) << 12 | u64::from(self.descriptor.min(Mark::MAX_DESCRIPTOR));
         Mark::MAGIC << 56 | place << 22 | u64::from(self.invocation)
     }
 
-    /// None for an ordinary limit.
+    /// Decodes a value of `RLIMIT_LOCKS`. Returns `None` for an ordinary limit that holds no mark.
     pub fn decode(limit: u64) -> Option<Mark> {
         (limit >> 56 == Mark::MAGIC).then_some(Mark {
             tool: (limit >> 34) as u32 & Mark::MAX_ID,

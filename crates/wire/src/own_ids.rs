@@ -1,4 +1,4 @@
-//! The process and thread ids that a program is told.
+//! The process and thread ids that the runtime returns to a program in place of the real ones.
 //!
 //! Tests seed from them, so they are fixed like other random input: the process gets an id that no real one has, and thread `n` gets
 //! that id plus `n`. A plan can ask for the real ones instead.
@@ -7,11 +7,11 @@ use crate::plan::Plan;
 use crate::trace::source;
 use alloc::vec::Vec;
 
-/// The kernel's ids are below this.
+/// The lowest substitute id. All real ids of the kernel are below it.
 const FIRST: u64 = 1 << 22;
 
 impl Plan {
-    /// The process id that the program is told, unless that is its real one.
+    /// The substitute process id that the program sees, or `None` if it sees its real one.
     pub fn fixed_id(&self) -> Option<i32> {
         let is_real = self.extension.second.is_observed
             || self
@@ -21,7 +21,7 @@ impl Plan {
         (!is_real).then(|| (FIRST + self.input_seed.wrapping_mul(1_000_003) % FIRST) as i32)
     }
 
-    /// The same plan with real ids.
+    /// Returns the plan changed so that the program sees its real process and thread ids.
     pub fn with_real_ids(mut self) -> Plan {
         if self.fixed_id().is_some() {
             self.values.push((source::number(source::REAL_IDS, 0), Vec::new()));

@@ -10,40 +10,41 @@ use serde::{Deserialize, Serialize};
 
 /// The file name of the program that runs an interpreter under deadheat's control.
 pub const LAUNCHER: &str = "deadheat-python";
-/// How the last argument of a pytest run begins. The tool moves its value into the plan, so that all tests share a start-up.
+/// The prefix of the last argument of a pytest run, which selects the test. The tool moves its value into the plan, so that all tests share
+/// one start-up.
 pub const TEST_OPTION: &str = "--deadheat-test=";
-/// What notices call the interpreter.
+/// The name by which messages to the user refer to the interpreter.
 pub const INTERPRETER: &str = "the Python interpreter";
 
-/// The bit that makes an entry of a stack a label. No address has it.
+/// The bit that marks an entry of a stack as a label for a Python line or type. No code address has this bit.
 pub const LABEL: u64 = 1 << 62;
 
-/// What a label stands for.
+/// The meaning of a label: an entry of a stack that stands for something in Python, and not for a code address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Label {
     /// A Python frame.
     Frame {
-        /// The qualified name of its function.
+        /// The qualified name of the frame's function.
         function: String,
-        /// Its source file.
+        /// The source file of the frame's function.
         file: String,
-        /// The line that it executes.
+        /// The line that the frame is executing.
         line: u32,
     },
-    /// The type of an object. It is the whole stack of that object's allocation.
+    /// The type of a Python object. This label is the whole stack of that object's allocation.
     Type {
-        /// Its qualified name.
+        /// The qualified name of the type.
         name: String,
-        /// The size of its C structure.
+        /// The size of the type's C structure.
         size: u64,
     },
-    /// The GIL. The key of this label is its address.
+    /// The global interpreter lock. The key of this label is the lock's address.
     Gil,
-    /// The key of this label is a hash of the addresses of the objects that were made before the first thread.
+    /// The memory layout. The key of this label is a hash of the addresses of the objects that were created before the first thread.
     Layout,
 }
 
-/// The entry of a plan's values that selects a test.
+/// The entry for a plan's input values that selects the pytest test with this node id.
 pub fn selection(node: &[u8]) -> (u32, Vec<Option<u8>>) {
     (
         source::number(source::PYTHON_TEST, 0),

@@ -10,13 +10,13 @@
 
 use crate::plan::{MAGIC, Plan, PlanError};
 
-/// The layout of the first release.
+/// The version of the encoding of plans and records (the layout) in the first release.
 pub const OLDEST: u32 = 23;
 
-/// The first layout whose plans have [`Second`](crate::extension::Second).
+/// The first version of the encoding whose plans have [`Second`](crate::extension::Second).
 pub const FIRST_WITH_SECOND_EXTENSION: u32 = 25;
 
-/// The first layout whose runs have a padded environment. The padding moves the stack, so a replay must match it.
+/// The first version of the encoding whose runs have a padded environment. The padding moves the stack, so a replay must match it.
 pub const FIRST_WITH_PADDING: u32 = 25;
 
 /// Decodes a stored plan of any released layout. The runtime uses [`Plan::decode`], which accepts only the current one.

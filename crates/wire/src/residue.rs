@@ -1,11 +1,11 @@
-//! What earlier runs may have left in a fork server, and what only a few programs can notice.
+//! State that earlier runs may have left in a fork server, and that only a few programs can notice.
 //!
-//! To remove it, the program must be started again. So a server keeps it, and a run reports each call that could notice it. Such a run is
-//! repeated by a new server.
+//! Removing this state means starting the program again. So a server keeps it, and a run reports each call that could notice it. Such a run
+//! is repeated by a new server.
 
 use serde::{Deserialize, Serialize};
 
-/// A kind of residue.
+/// A kind of state that earlier runs may have left in a fork server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Residue {
     /// Connections in `TIME_WAIT`. They keep a program from binding their ports, unless it asks to reuse those.

@@ -1,4 +1,4 @@
-//! What a generated test and the tool say to each other. The runtime only passes it on; `deadheat_api::protocol` gives it a meaning.
+//! The messages between a generated test and the tool. The runtime only passes them on; `deadheat_api::protocol` defines their meaning.
 //!
 //! The generated tests of a process are numbered in the order in which they run. The request for one is among [`Plan::values`].
 //!
@@ -10,28 +10,28 @@ use alloc::vec;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The values of a plan.
+/// A plan's values for input that is in no file: the number of each input source, and its bytes (`None` leaves a byte unchanged).
 pub type Values = Vec<(u32, Vec<Option<u8>>)>;
 
-/// A record of a generated test.
+/// A message from a generated test to the tool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// The test has begun, and this is its description. If the plan has a request, only the test that it is for says so.
+    /// The test has begun, and this is its description. If the plan has a request, only the test that the request is for sends this.
     Description(String),
     /// A step of an execution.
     Note {
-        /// What has happened.
+        /// The kind of event, as `deadheat_api::protocol` defines it.
         kind: u8,
-        /// Usually the number of a call.
+        /// The event's numeric argument, usually the number of a call.
         number: u64,
-        /// Usually a result.
+        /// The event's text, usually the result of a call.
         text: String,
-        /// The scheduling points that the thread has passed.
+        /// The number of scheduling points that the thread has passed.
         points: u64,
     },
 }
 
-/// The values that give this request to the test with this number.
+/// The plan values that pass `request` to the generated test with the number `test`.
 pub fn values(test: u32, request: &str) -> Values {
     vec![(
         source::number(source::SCENARIO, test),
@@ -48,8 +48,8 @@ pub fn request(values: &[(u32, Vec<Option<u8>>)]) -> Option<(u32, String)> {
     Some((source::split(*number).1, text))
 }
 
-/// The same values for a test of Rust's harness. That runs a test on the main thread if it cannot create another, so the runtime refuses
-/// the first thread. Runs can then be forked where the test begins, which saves most of their cost.
+/// Adds to a plan's values that the runtime refuses to create the first thread. Rust's test harness then runs the test on the main thread,
+/// so runs can be forked where the test begins, which saves most of their cost.
 pub fn without_harness_thread(mut values: Values) -> Values {
     values.push((source::number(source::NO_HARNESS_THREAD, 0), Vec::new()));
     values

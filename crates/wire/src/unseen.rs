@@ -8,27 +8,27 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use serde::{Deserialize, Serialize};
 
-/// Name of the block's section.
+/// The name of the section with the block that lists a module's uninstrumented code.
 pub const SECTION: &str = "dh_unseen";
-/// Size of the block.
+/// The size in bytes of the block that lists a module's uninstrumented code.
 pub const SIZE: usize = 8192;
-/// The first byte of a filled block.
+/// The first byte of a block that the compiler driver has filled in. An unfilled block is all zeros.
 const FILLED: u8 = 1;
 
 /// The uninstrumented code of one object or archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Region {
-    /// The name of that file.
+    /// The name of the object file or archive.
     pub name: String,
-    /// Addresses in the linked file, ascending and disjoint.
+    /// The address ranges of the uninstrumented code in the linked file, ascending and disjoint.
     pub ranges: Vec<Range<u64>>,
 }
 
-/// A region with each range as its distance from the previous one and its length.
+/// The compact encoding of a `Region`: each range is stored as its distance from the end of the previous one, and its length.
 #[derive(Serialize, Deserialize)]
 struct Packed(String, Vec<(u64, u64)>);
 
-/// The start of a filled block, or `None` if the regions do not fit.
+/// Encodes the regions as the leading bytes of the `dh_unseen` block. Returns `None` if they do not fit.
 pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
     let pack = |region: &Region| {
         let mut end = 0;
@@ -44,7 +44,7 @@ pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
     (bytes.len() <= SIZE).then_some(bytes)
 }
 
-/// The regions of a block, or `None` if it was not filled.
+/// Decodes the regions of uninstrumented code from a `dh_unseen` block. Returns `None` if the block was not filled in.
 pub fn decode(block: &[u8]) -> Option<Vec<Region>> {
     let packed: Vec<Packed> = postcard::from_bytes(block.strip_prefix(&[FILLED])?).ok()?;
     let unpack = |Packed(name, ranges): Packed| {

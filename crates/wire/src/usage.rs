@@ -15,11 +15,11 @@
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Name of the section of marks.
+/// The name of the section of marks: one byte for each function, which is set to 1 when the function is entered.
 pub const MARKS: &str = "dh_marks";
 /// Name of the section that describes functions.
 pub const FUNCTIONS: &str = ".dh.functions";
-/// Name of the section that describes everything else in each unit.
+/// The name of the section that describes the global variables of each compilation unit, and what depends on the link order.
 pub const GLOBALS: &str = ".dh.globals";
 
 /// Flag: the code gets the whole environment as an argument.
@@ -32,14 +32,14 @@ pub const FLAG_COPY: u32 = 4;
 /// Something that a process used. Paths are absolute, and may contain `..` and symbolic links.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Use {
-    /// The marks of the module with this load bias, as a bit set.
+    /// The functions that were entered in the module with this load bias, as a bit set.
     Marks {
-        /// See [`Module::bias`](crate::record::Module::bias).
+        /// The load bias that identifies the module; see [`Module::bias`](crate::record::Module::bias).
         bias: u64,
-        /// Mark `n` is bit `n % 8` of byte `n / 8`. None if the marks are incomplete.
+        /// Bit `n % 8` of byte `n / 8` is set if function `n` was entered. `None` if the marks are incomplete.
         bits: Option<Vec<u8>>,
     },
-    /// A path, whether or not there is a file.
+    /// A path that the process used, whether or not a file exists there.
     File(FileUse, Vec<u8>),
     /// The name of an environment variable, whether or not it is set.
     Variable(Vec<u8>),
@@ -49,7 +49,7 @@ pub enum Use {
     Library(Vec<u8>),
     /// A program that was to be started: a path, or a name to search for.
     Program(Vec<u8>),
-    /// Something that cannot be named, or more than can be recorded.
+    /// The process used something that cannot be named, or more than can be recorded.
     Unknown,
     /// A file that the process has written, and the hash of its contents at the end.
     Written(Vec<u8>, u64),
@@ -58,12 +58,12 @@ pub enum Use {
 /// How much a process can learn about a path. Each kind includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FileUse {
-    /// Whether it exists, its type and permissions, and where it leads.
+    /// Whether the path exists, its type and permissions, and where it leads.
     Existence,
-    /// Its size.
+    /// The size of the file at the path.
     Status,
     /// The contents of a file, or the entries of a directory.
     Contents,
-    /// The contents of everything below it, since it was given another name.
+    /// The contents of everything below the path, because the process gave it another name.
     Tree,
 }

@@ -6,37 +6,37 @@ use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_model::{MemoryOrder, ThreadId};
 use serde::{Deserialize, Serialize};
 
-/// The weak behaviour of a run.
+/// The weak-memory settings of a run: the memory model, and which loads read stale values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weak {
-    /// What is allowed.
+    /// The memory model, which says what weak behaviour is allowed.
     pub model: MemoryModel,
-    /// What of that is done.
+    /// Which of the allowed weak behaviours the run takes.
     pub choices: Choices,
     /// The operations with one of these [keys](AtomicOperation::keys) have these orderings instead of their own.
     pub strengthened: Vec<(u64, MemoryOrder)>,
 }
 
-/// Which loads are stale.
+/// How a run chooses the atomic loads that read a stale value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Choices {
-    /// Each one that may be, with a probability.
+    /// Each load that may read a stale value does so with a given probability.
     Random {
-        /// The seed.
+        /// The seed of the random choices.
         seed: u64,
-        /// The probability in 1/1024.
+        /// The probability of a stale read, in units of 1/1024.
         chance: u32,
     },
-    /// These, as far as the model allows them. Such a run records stacks.
+    /// The listed choices are made, as far as the memory model allows them. Such a run records stacks.
     Listed(Vec<Choice>),
-    /// A thread's n-th load that may be stale reads the oldest store that it can if bit n modulo 8 is set, else the newest.
+    /// Of a thread's loads that may be stale, the n-th reads the oldest allowed store if bit `n % 8` is set, and otherwise the newest.
     Pattern(u8),
-    /// Those that the plan's script needs.
+    /// Loads are stale where the plan's script for the exhaustive search requires it.
     Scripted,
 }
 
 impl AtomicOperation {
-    /// The keys of an operation with this stack: one of the innermost frame, one of the two innermost, and so on.
+    /// The hashes that identify an operation with this stack: one of the innermost frame, one of the two innermost frames, and so on.
     pub fn keys(stack: &[u64]) -> impl Iterator<Item = u64> {
         stack.iter().scan(0u64, |hash, frame| {
             *hash = (hash.rotate_left(29) ^ frame).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -48,44 +48,44 @@ impl AtomicOperation {
 /// One executed atomic operation or fence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AtomicOperation {
-    /// Its thread.
+    /// The thread that executed the operation.
     pub thread: ThreadId,
-    /// What it does.
+    /// The kind of the operation.
     pub action: AtomicAction,
-    /// Its ordering.
+    /// The memory ordering of the operation.
     pub order: MemoryOrder,
-    /// Its address; 0 for a fence.
+    /// The accessed address; 0 for a fence.
     pub address: u64,
-    /// Its stack.
+    /// The call stack of the operation.
     pub stack: Stack,
-    /// A hash of that stack.
+    /// A hash of the operation's call stack.
     pub key: u64,
 }
 
-/// A stale read, a store that overtakes the newest one, or a spurious failure.
+/// One weak-memory effect: a stale read, a store that is ordered before the newest one, or a spurious failure of a compare-exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StaleRead {
-    /// The load, store or compare-exchange.
+    /// The load, store or compare-exchange that had the weak behaviour.
     pub load: AtomicOperation,
-    /// The first store that it missed. None for a spurious failure.
+    /// The first store that the operation did not see. `None` for a spurious failure.
     pub missed: Option<AtomicOperation>,
-    /// The value that it read or stored.
+    /// The value that the operation read or stored.
     pub value: u64,
     /// The value of the newest store.
     pub newest: u64,
 }
 
-/// The weak behaviour that a run had.
+/// The record of the weak-memory behaviour in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeakRun {
-    /// Loads that could have been stale, and weak compare-exchanges.
+    /// The number of loads that could have been stale, plus that of weak compare-exchanges.
     pub opportunities: u64,
-    /// What was chosen.
+    /// The weak-memory choices that the run made.
     pub choices: Vec<Choice>,
-    /// Whether all of it can happen on x86-64.
+    /// Whether all weak behaviour of the run can happen on x86-64.
     pub on_x86: bool,
-    /// The choices in detail, if they were listed.
+    /// The details of each choice, if the plan gave the choices as a list.
     pub reads: Vec<StaleRead>,
-    /// The operations up to the last of those, oldest first, as far as they were kept.
+    /// The atomic operations up to the last entry of `reads`, oldest first, as far as they were kept.
     pub operations: Vec<AtomicOperation>,
 }

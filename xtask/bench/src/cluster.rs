@@ -64,7 +64,7 @@ fn require(holds: bool, what: &str) -> Outcome {
     }
 }
 
-/// The causes of the findings, and each test with its status, as often as the report has them.
+/// Extracts what must be equal in two JSON reports: the set of the findings' causes, and each test with its status, including duplicates.
 fn results(report: &Value) -> (BTreeSet<String>, Vec<String>) {
     let list = |key: &str| report[key].as_array().into_iter().flatten();
     let findings = list("findings").filter(|finding| finding["verdict"] != "suspected" || finding["confident"] == true);
@@ -95,7 +95,7 @@ impl Checks {
         Ok(serde_json::from_slice(&json)?)
     }
 
-    /// Returns the report of the run on one machine.
+    /// Runs a deadheat command on one machine and through Slurm, and checks that the results agree. Returns the report of the former.
     fn compare(&self, name: &str, words: &[String]) -> Result<Value, Box<dyn Error>> {
         let timed = |name: &str, options: &[&str]| -> Result<(Value, f64), Box<dyn Error>> {
             let before = self.cluster.cpu_seconds();

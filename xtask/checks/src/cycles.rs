@@ -15,7 +15,7 @@ const MAX_FILES: usize = 8;
 
 type Module = Vec<String>;
 
-/// The paths of a `use` tree, each with the name that it gets.
+/// Flattens a `use` tree, and appends to `paths` each imported name with its full path.
 fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
     let (mut depth, mut start) = (0, 0);
     for (at, character) in format!("{tree},").char_indices() {

@@ -58,7 +58,7 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
     found
 }
 
-/// What is wrong with the file at `path`, which is relative to the crate's `src`.
+/// A message for each import in the file at `path` that breaks the order of the layers. `path` is relative to the crate's `src`.
 fn violations(layers: &[Vec<&str>], path: &Path, source: &str) -> Vec<String> {
     let own = Path::new(path.iter().next().unwrap()).file_stem().unwrap();
     let Some(level) = layers.iter().position(|layer| layer.iter().any(|name| own == *name)) else {

@@ -30,7 +30,7 @@ struct Package {
     name: String,
     version: String,
     license: Option<String>,
-    /// None for a crate of this workspace.
+    /// The registry or repository that the crate comes from. `None` for a crate of this workspace.
     source: Option<String>,
     manifest_path: PathBuf,
 }
@@ -62,7 +62,7 @@ fn texts(directory: &Path, depth: u32) -> Vec<String> {
     BTreeSet::from_iter(paths).into_iter().flat_map(of_path).collect()
 }
 
-/// Each crate with its licence, and then each distinct text with the crates that have it.
+/// The text of the licence notices: each linked crate with its licence, and then each distinct licence text with the crates that use it.
 pub fn notices() -> Result<String, Box<dyn Error>> {
     let mut tree = vec![
         "tree",

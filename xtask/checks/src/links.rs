@@ -15,7 +15,7 @@ fn pages(directory: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The lines outside fenced code.
+/// The text of a Markdown page without its fenced code blocks.
 fn prose(page: &Path) -> String {
     let text = fs::read_to_string(page).unwrap();
     format!("\n{text}").split("\n```").step_by(2).collect()

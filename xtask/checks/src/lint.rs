@@ -20,7 +20,7 @@ use exempt::Exempt;
 
 pub use clippy::cargo_with_clippy;
 
-/// The Python package of `replay --gdb`.
+/// The directory of the Python package that `deadheat replay --gdb` uses.
 const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";
 
 /// The scripts of the launcher of Python programs.
@@ -42,7 +42,7 @@ pub fn run(arguments: &[String]) -> Outcome {
     }
 }
 
-/// The checks, with the files that they apply to.
+/// The lint checks, with the Rust files that they apply to: those added since the first release.
 pub struct Lint {
     new_files: BTreeSet<String>,
 }
@@ -59,7 +59,7 @@ impl Lint {
         Ok(Lint { new_files })
     }
 
-    /// All checks but clippy.
+    /// The tasks for all lint checks except clippy, which runs as part of building the tests.
     pub fn tasks(&self) -> Vec<Task<'_>> {
         vec![
             Task::new("lint rustfmt", || check_format(&self.new_files)),
@@ -95,7 +95,7 @@ fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String
     Ok(())
 }
 
-/// Checks these files, and not the modules that they declare.
+/// Runs `rustfmt --check` on these files, but not on the modules that they declare.
 fn check_format(files: &BTreeSet<String>) -> Status {
     const OPTIONS: &str = "--edition=2024 --config=skip_children=true";
     let mut rustfmt = Command::new("rustfmt");
@@ -107,7 +107,7 @@ fn check_format(files: &BTreeSet<String>) -> Status {
     }
 }
 
-/// Debian's mypy is named by its path, because another on `PATH` would not see Debian's type stubs for gdb.
+/// The command that type-checks the Python code. It names Debian's mypy by path, as another on `PATH` would not see Debian's stubs for gdb.
 fn mypy() -> Command {
     let mut mypy = Command::new(dependencies::MYPY);
     mypy.args(["--strict", "--no-warn-unused-ignores", "--no-error-summary"]);

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use crate::{Outcome, cases, layout, package, process, symbols};
 
-/// Each release, and what it needs beside `g++`.
+/// The Debian releases that are tested, each with the packages that it needs besides `g++`.
 const RELEASES: [(&str, &str); 4] = [
     ("bullseye", "make"),
     ("bookworm", "make"),
@@ -22,27 +22,27 @@ const RELEASES: [(&str, &str); 4] = [
     ),
 ];
 
-/// The name of the root in which the GitHub Action runs.
+/// The name of the root file system in which the GitHub Action is tested.
 const RUNNER: &str = "runner";
 
-/// What is changed.
+/// The one aspect of the environment that a row of the test matrix changes.
 #[derive(Clone, Copy)]
 enum Factor {
-    /// Programs are built for and run with this release's libraries. The tool needs a newer glibc than it has.
+    /// Programs are built for and run with this Debian release's libraries. The tool itself needs a newer glibc than that release has.
     Sysroot(&'static str),
-    /// Everything runs in this release, with this clang.
+    /// Everything runs in the root file system of this Debian release, with this clang.
     Root(&'static str, &'static str),
-    /// The tarball from `make package` is the tool for the Rust cases, in Debian 12 without any clang or LLVM.
+    /// The Rust cases run with the tarball from `make package`, in Debian 12 without any clang or LLVM.
     RustOnly,
-    /// The conda package from `make package` is the tool, in Debian 12 without another clang.
+    /// The cases run with the conda package from `make package`, in Debian 12 without another clang.
     Conda,
     /// The GitHub Action installs the Debian package in a root without clang 22, and tests without namespaces.
     Action,
-    /// This machine's clang of this name compiles.
+    /// Programs are compiled by this machine's clang of this name.
     Clang(&'static str),
     /// C++ programs use libc++, in Debian 13.
     Libcxx,
-    /// This allocator is preloaded.
+    /// This allocator library is preloaded into the tested programs.
     Allocator(&'static str),
 }
 
@@ -62,12 +62,12 @@ const ROWS: [(&str, Factor); 13] = [
     ("tcmalloc", Factor::Allocator("libtcmalloc_minimal.so.4")),
 ];
 
-/// Mounts the directories that follow the root at the same paths inside it, then runs the command behind `--` there.
+/// A shell script whose arguments are a root directory, directories to mount at the same paths inside it, `--`, and a command to run there.
 const ENTER: &str = r#"set -e; root=$1; shift
 while [ "$1" != -- ]; do mkdir -p "$root$1"; mount --rbind "$1" "$root$1"; shift; done; shift
 mount --rbind "$root" "$root"; cd "$root"; mkdir -p old; pivot_root . old; exec "$@""#;
 
-/// Runs the rows that are named, or all. Further options are those of `cases`, in place of its sample.
+/// Runs the named rows of the test matrix, or all. Further options are passed to `cargo xtask cases`, and replace the default sample.
 pub fn run(arguments: &[String]) -> Outcome {
     let first_option = arguments.iter().position(|word| word.starts_with('-'));
     let (names, options) = arguments.split_at(first_option.unwrap_or(arguments.len()));
@@ -146,7 +146,8 @@ pub fn run(arguments: &[String]) -> Outcome {
     }
 }
 
-/// The loader ignores a missing allocator, and the tool falls back where it has no pass. Either would pass the row untested.
+/// Checks that the changed factor really takes effect. The loader ignores a missing allocator, and the tool falls back if it has no
+/// compiler pass; either would let the row pass untested.
 fn check_in_effect(factor: Factor) -> Outcome {
     if let Factor::Allocator(library) = factor {
         let maps = process::output(Command::new("cat").arg("/proc/self/maps").env("LD_PRELOAD", library))?;
@@ -171,7 +172,7 @@ fn check_in_effect(factor: Factor) -> Outcome {
     }
 }
 
-/// A program in the changed environment.
+/// A command that runs `program` in the environment that `factor` describes.
 fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error::Error>> {
     let mut command = Command::new(program);
     match factor {
@@ -215,7 +216,7 @@ fn unpack_tarball() -> Outcome {
     Ok(process::run(tar.current_dir(layout::target().join("package")))?)
 }
 
-/// The Action installs packages, so it gets a fresh copy of the root.
+/// Tests the GitHub Action. It installs packages, so it runs in a fresh copy of the Debian 12 root file system.
 fn run_action() -> Outcome {
     let clean = root("bookworm")?;
     let runner = clean.with_file_name(RUNNER);

@@ -54,7 +54,7 @@ const IN_RUST: [(&str, &[&str]); 4] = [
     ("crates/pass/src/concolic/hashes.rs", &["4core4hash3sip"]),
 ];
 
-/// The same for libstdc++.
+/// The names of libstdc++ that are not in `Known`, each with the source file that uses them.
 const IN_CXX: [(&str, &[&str]); 1] = [(
     ROLES,
     &[
@@ -70,7 +70,7 @@ const IN_CXX: [(&str, &[&str]); 1] = [(
     ],
 )];
 
-/// Names that took each other's place in some release. One of each group must match.
+/// Groups of alternative names, which replaced each other in some release of a library. One name of each group must match.
 const SPELLINGS: [&[&str]; 5] = [
     &RUST_DEPENDENCIES,
     &["/unix/futex.rs", "/sync/futex/"],
@@ -84,7 +84,7 @@ const SPELLINGS: [&[&str]; 5] = [
     &["/unix/weak/", "std/src/sys/weak/"],
 ];
 
-/// Prints the names that match nothing, and fails if there are any.
+/// Fails with a list of the names that deadheat relies on and this system's standard libraries lack, if there are any.
 pub fn run(_: &[String]) -> Outcome {
     match unmatched()? {
         names if names.is_empty() => Ok(()),
@@ -127,7 +127,7 @@ fn unmatched() -> Result<Vec<String>, Box<dyn Error>> {
     Ok([missing(&rust, &rust_library()?), missing(&cxx, &cxx_library()?)].concat())
 }
 
-/// The names of a table. Fails if their source file has lost one, so that the table stays true.
+/// All names in `table`. Fails if a listed source file no longer contains one of its names, so that the table stays up to date.
 fn still_used(table: &[(&str, &[&'static str])]) -> Result<Vec<&'static str>, Box<dyn Error>> {
     for (file, names) in table {
         let source = fs::read_to_string(layout::root().join(file))?;

@@ -27,7 +27,7 @@ pub const DOCUMENTS: [&str; 8] = [
     "skills",
 ];
 
-/// The name of the tarball's top directory, and of its file without the ending.
+/// The name of the tarball's top directory, which is also its file name without `.tar.gz`.
 pub fn tarball_name() -> String {
     format!("deadheat-{VERSION}-x86_64-linux")
 }

@@ -24,9 +24,9 @@ const SKIP_PREFIX: &str = "skipped: ";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Status {
     Passed,
-    /// It could not run, or not all of it, for this reason.
+    /// The task could not run, or not completely, for this reason.
     Skipped(String),
-    /// It failed with this output.
+    /// The task failed with this output.
     Failed(String),
 }
 
@@ -45,7 +45,7 @@ impl Status {
         }
     }
 
-    /// A failure if there is any problem. Each is text that ends with a newline.
+    /// `Failed` with the text of all problems, or `Passed` if there are none. Each problem must end with a newline.
     pub fn of_problems(problems: impl IntoIterator<Item = String>) -> Status {
         match String::from_iter(problems) {
             text if text.is_empty() => Status::Passed,
@@ -77,7 +77,7 @@ struct Finished {
 
 #[derive(Default)]
 struct Waiting<'a> {
-    /// By expected duration and name.
+    /// The tasks that have not started, sorted by expected duration and then by name.
     tasks: BTreeMap<(Duration, String), Task<'a>>,
     is_closed: bool,
 }
@@ -120,7 +120,7 @@ impl Drop for Closer<'_, '_> {
     }
 }
 
-/// One more than the cores, so that a test that sleeps leaves none idle.
+/// The default number of worker threads: one more than the cores, so that a test that sleeps leaves no core idle.
 pub fn default_workers() -> usize {
     thread::available_parallelism().map_or(1, usize::from) + 1
 }

@@ -1,6 +1,6 @@
 //! `cargo xtask symbols LIBRARY...`: the functions of a glibc or libstdc++ that nobody has classified.
 //!
-//! The runtime takes these libraries for ones that do not synchronise unseen (`runtime/src/base/system_libraries.rs`). That was
+//! The runtime assumes that these libraries have no synchronisation that it cannot see (`runtime/src/base/system_libraries.rs`). That was
 //! checked for Debian 12's versions. Each newer function must be intercepted, or be in `runtime/library_symbols.txt`.
 
 use std::fs;
@@ -11,10 +11,10 @@ use object::{Endianness, elf};
 
 use crate::{Outcome, layout};
 
-/// Debian 12's versions.
+/// The newest symbol versions of glibc and libstdc++ whose functions have been checked: those of Debian 12.
 const CHECKED: [(&str, u32); 3] = [("GLIBC_2.", 36), ("GLIBCXX_3.4.", 30), ("CXXABI_1.3.", 13)];
 
-/// Prints the functions, and fails if there are any.
+/// Prints the newer functions of these libraries that the runtime neither intercepts nor lists as classified, and fails if there are any.
 pub fn run(libraries: &[String]) -> Outcome {
     if libraries.is_empty() {
         return Err("usage: cargo xtask symbols LIBRARY...".into());
@@ -32,7 +32,7 @@ pub fn run(libraries: &[String]) -> Outcome {
     }
 }
 
-/// Names and versions of the functions that are newer than `checked` and in neither list.
+/// The names and versions of a library's functions that are newer than `checked`, and in neither `exports.txt` nor `library_symbols.txt`.
 fn unclassified(library: &Path, checked: &[(&str, u32)]) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
     let list = |name| fs::read_to_string(layout::root().join("crates/runtime").join(name));
     let (exports, classified) = (list("exports.txt")?, list("library_symbols.txt")?);

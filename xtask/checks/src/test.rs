@@ -21,7 +21,7 @@ const USAGE: &str = "usage: cargo xtask test [--quick | --long] [--no-cases] [--
 
 /// Debian 13's default compiler, and the oldest that has a pass.
 const OLDEST_CLANG: &str = "clang-19";
-/// The cases for it: C and C++, and each stage that needs the pass.
+/// The cases that also run with the oldest supported clang. They cover C and C++, and each stage that needs the compiler pass.
 const OLDEST_CLANG_CASES: [&str; 3] = [
     "c/paper/figure1.c",
     "cpp/guards/scope_ended.cpp",
@@ -33,7 +33,7 @@ const LONG_TESTS: &str = include_str!("../long-tests.txt");
 
 /// Parts of the names of the tests that `--quick` runs.
 const QUICK_TESTS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
-/// It leaves out these compatibility tests, which build cargo projects and would take a quarter of its time.
+/// The compatibility tests that `--quick` leaves out. They build cargo projects, and would take a quarter of its time.
 const CARGO_TESTS: [&str; 2] = [
     "::cargo_deadheat_runs_with_every_option",
     "::a_released_copy_of_the_crate_works",
@@ -56,7 +56,7 @@ struct Options {
     is_quick: bool,
     is_long: bool,
     has_no_cases: bool,
-    /// Only tasks whose name contains this run.
+    /// Only tasks whose name contains this text are run.
     filter: String,
     workers: Option<usize>,
 }

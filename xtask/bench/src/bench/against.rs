@@ -1,4 +1,4 @@
-//! `cargo xtask bench --against DIST`: the kernels under this build's runtime and under another's, in pairs of runs.
+//! `cargo xtask bench --against DIST`: compares the benchmark kernels under this build's runtime and under another's, in pairs of runs.
 
 use std::fs;
 use std::path::Path;

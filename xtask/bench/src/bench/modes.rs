@@ -2,20 +2,20 @@
 
 use super::measure::Sample;
 
-/// What a kernel is measured for.
+/// The purpose for which a kernel (a small benchmark program) is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// One of the four compute kernels.
     Compute,
-    /// Phase 1 against TSan only.
+    /// The kernel only compares the cost of race detection (phase 1) with that of ThreadSanitizer.
     Checks,
-    /// The cost of a lock, run plainly.
+    /// The kernel measures the cost of a lock in a run without deadheat's scheduler.
     Lock,
-    /// A hunt's first run against TSan.
+    /// The kernel compares the cost of a hunt's first run with that of ThreadSanitizer.
     Atomics,
 }
 
-/// Kernels and their roles.
+/// The names of the benchmark programs, each with the purpose for which it is measured.
 pub(super) const KERNELS: [(&str, Role); 8] = [
     ("matmul", Role::Compute),
     ("sor", Role::Compute),
@@ -27,24 +27,24 @@ pub(super) const KERNELS: [(&str, Role); 8] = [
     ("atomics", Role::Atomics),
 ];
 
-/// How a kernel is run.
+/// How a kernel (a small benchmark program) is built and run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
-    /// Built by clang.
+    /// Built by clang, without instrumentation.
     Native,
-    /// The same on one core, as runs under control are: with that core's cache alone, and nobody to contend with.
+    /// Like `Native`, but on one core, as runs under deadheat's scheduler are: with that core's cache alone, and without contention.
     OneCore,
     /// Built by clang with ThreadSanitizer.
     Tsan,
-    /// Built by deadheat, run by itself.
+    /// Built by deadheat, but run natively with all instrumentation disabled.
     Off,
-    /// The pair and all atomics on.
+    /// A run that confirms a race (phase 2): only one pair of statements and all atomics are instrumented.
     Phase2,
-    /// All accesses checked.
+    /// The first detection run, which checks all accesses and flags suspicious 8-byte granules of memory.
     Run1,
-    /// Statements at flagged granules.
+    /// The second detection run, which records the statements that access the granules that the first one flagged.
     Run2,
-    /// Run 1 with reads-from edges, under the edge search.
+    /// A hunt's first run: like `Run1`, but with reads-from edges and under the policy of the edge search.
     First,
 }
 
@@ -61,10 +61,10 @@ impl Mode {
         Mode::First,
     ];
 
-    /// Modes that differ by less than two runs of one of them may on a shared host.
+    /// The modes whose times can differ from each other by less than two runs of a single mode do on a shared host.
     pub(super) const CLOSE: [Mode; 4] = [Mode::Native, Mode::OneCore, Mode::Off, Mode::Phase2];
 
-    /// Name in the table.
+    /// The name of the mode in the table of results.
     pub fn name(self) -> &'static str {
         match self {
             Mode::Native => "native",
@@ -81,12 +81,12 @@ impl Mode {
 
 /// What was measured of one kernel.
 pub struct Measured {
-    /// Name.
+    /// The name of the kernel.
     pub kernel: &'static str,
-    /// What it is measured for.
+    /// The purpose for which the kernel is measured.
     pub role: Role,
     /// Samples of each mode, in the order of [`Mode::ALL`].
     pub samples: [Vec<Sample>; 8],
-    /// Granules that run 1 flagged.
+    /// The number of 8-byte granules of memory that the first detection run flagged as suspicious.
     pub granules: usize,
 }

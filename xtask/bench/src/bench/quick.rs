@@ -1,4 +1,4 @@
-//! The whole of `deadheat hunt --effort quick` beside ThreadSanitizer, on one core, in programs whose threads mostly synchronise.
+//! Compares the total cost of `deadheat hunt --effort quick` with ThreadSanitizer's, on one core, in programs that mostly synchronise.
 
 use std::error::Error;
 use std::fmt::Write;
@@ -13,13 +13,13 @@ use super::verdict::RUST_TSAN_FLAGS;
 use crate::layout::{self, part};
 use crate::process;
 
-/// The medians of one program.
+/// The median measurements of one program: one row of the table.
 struct Row {
     name: String,
-    /// CPU seconds and peak memory, under ThreadSanitizer and under deadheat.
+    /// The CPU seconds under ThreadSanitizer and under deadheat. `memory` has the peak memory in the same order.
     cpu: [f64; 2],
     memory: [f64; 2],
-    /// The median of the ratios of single rounds.
+    /// The median, over all rounds, of deadheat's CPU time divided by ThreadSanitizer's.
     ratio: f64,
 }
 

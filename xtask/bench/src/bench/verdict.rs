@@ -1,4 +1,4 @@
-//! `cargo xtask bench verdict`: the cost of a hunt that ends by itself, in runs of ThreadSanitizer.
+//! `cargo xtask bench verdict`: measures the CPU time of a hunt that ends by itself, as a multiple of one run under ThreadSanitizer.
 //!
 //! There are two tables: real programs, and small programs whose first line
 //! states the expected result. Object files are cached, and every subject is linked again with the runtime of the
@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use crate::{Outcome, layout};
 
-/// The word after `bench`.
+/// The name of this subcommand of `cargo xtask bench`.
 pub const NAME: &str = "verdict";
 
 const USAGE: &str = "usage: cargo xtask bench verdict [NAME...] [--dist DIR] [--cache DIR] [--link-only] \
@@ -31,17 +31,17 @@ pub type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
 
 struct Options {
     names: Vec<String>,
-    /// The installation that is measured.
+    /// The directory of the deadheat installation that is measured.
     dist: PathBuf,
-    /// Sources, objects and working directories.
+    /// The directory for sources, object files and working directories.
     cache: PathBuf,
     /// Link the subjects and print the commands that hunt them, but measure nothing.
     link_only: bool,
-    /// A directory of small programs.
+    /// A directory of single-file programs that state their expected results. If given, they are measured instead of the real programs.
     programs: Option<PathBuf>,
     seeds: u64,
     first_seed: u64,
-    /// Further options of every hunt.
+    /// Additional command-line options for every `deadheat hunt`.
     hunt: Vec<String>,
 }
 
@@ -135,7 +135,7 @@ fn yes_or_no(holds: bool) -> &'static str {
     if holds { "yes" } else { "NO" }
 }
 
-/// The upper median; none of no values.
+/// The median of the values (the upper one for an even count), or `None` if there are none.
 pub fn median(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()

@@ -21,7 +21,7 @@ pub const NODES: [&str; 3] = ["node1", "node2", "node3"];
 /// Clock ticks in a second, as `/proc` counts them.
 const TICKS: f64 = 100.0;
 
-/// The running cluster. It ends when this is dropped.
+/// A running local Slurm cluster. Dropping it kills all its processes.
 pub struct Cluster {
     directory: PathBuf,
     nodes: BTreeMap<&'static str, i32>,
@@ -30,7 +30,7 @@ pub struct Cluster {
 /// A process as `/proc` shows it.
 struct Process {
     parent: i32,
-    /// Its own, and those of the children that it has waited for.
+    /// The CPU time in clock ticks of the process, and of the children that it has waited for.
     ticks: u64,
 }
 
@@ -184,7 +184,7 @@ fn descendants() -> BTreeMap<i32, Process> {
     found
 }
 
-/// Timeouts are short, so that a dead node is noticed and its jobs start again within seconds.
+/// The text of `slurm.conf`. Timeouts are short, so that a dead node is noticed and its jobs start again within seconds.
 fn configuration(directory: &Path) -> Result<String, Box<dyn Error>> {
     let listeners: Result<Vec<TcpListener>, _> = (0..=NODES.len()).map(|_| TcpListener::bind("127.0.0.1:0")).collect();
     let ports: Result<Vec<u16>, std::io::Error> = listeners?.iter().map(|free| Ok(free.local_addr()?.port())).collect();

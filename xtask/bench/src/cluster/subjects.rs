@@ -1,4 +1,4 @@
-//! What the cluster works on.
+//! Builds the test suite and the program to scan with which the Slurm cluster is checked.
 
 use std::error::Error;
 use std::fs;
@@ -10,7 +10,7 @@ use crate::process;
 
 /// The directories of `cases/c` whose programs are the suite's tests.
 const CASES: [&str; 5] = ["barrier", "cond", "deadlock", "mutex", "rwlock"];
-/// The scanned program has this many drivers.
+/// The number of driver modules in the generated program that is scanned.
 const DRIVERS: usize = 9;
 
 const CORE: &str = "
@@ -20,7 +20,7 @@ void enter(void) { pthread_mutex_lock(&lock); }
 void leave(void) { pthread_mutex_unlock(&lock); }
 ";
 
-/// One of its functions forgets the lock.
+/// The C source of one driver module of the scanned program. One of its functions forgets to take the lock.
 const DRIVER: &str = "
 void enter(void), leave(void);
 static int users_NUMBER;

@@ -27,12 +27,12 @@ impl Container {
         Ok(container)
     }
 
-    /// Where cases are built and hunted.
+    /// The directory in which test cases are built and hunted.
     pub fn scratch(&self) -> PathBuf {
         self.root.join("cases")
     }
 
-    /// The tool, under the restrictions, with a directory that it may write.
+    /// A command that runs deadheat under the container's restrictions. `directory` is made writable for it.
     pub fn tool(&self, directory: &Path) -> std::io::Result<Command> {
         fs::set_permissions(directory, fs::Permissions::from_mode(0o777))?;
         let mut command = Command::new(self.root.join("restricted"));

@@ -1,11 +1,11 @@
-//! Adds up how the runs of all cases were made, to compare two systems. It needs `DEADHEAT_IN_PLACE=count`.
+//! Counts how many runs of all cases were made in place (in a reused process), to compare two systems. It needs `DEADHEAT_IN_PLACE=count`.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// The runs that were made in place, and in other processes.
+/// The total number of runs that were made in place (in a reused process), and the number made in other processes.
 static TOTALS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
-/// The two counts in the standard error of a hunt.
+/// Reads from a hunt's standard error how many runs were made in place (in a reused process), and how many in other processes.
 fn counts(log: &str) -> [u64; 2] {
     ["in place", "in another process"].map(|way| {
         let prefix = format!("deadheat: runs {way}: ");

@@ -8,7 +8,7 @@ use super::passed::Passed;
 use crate::queue::Status;
 use crate::{layout, process};
 
-/// The script, relative to the root.
+/// The path of the script that checks the runtime's borrows, relative to the repository's root.
 pub const SCRIPT: &str = "xtask/borrows.py";
 
 /// Checks that no borrow of the runtime's state can conflict with another, or outlive a thread switch.

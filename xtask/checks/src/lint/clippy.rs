@@ -83,7 +83,7 @@ pub fn build() -> Command {
     cargo
 }
 
-/// The warnings in these files and the compile errors in any file, as text, each once; and all of cargo's output.
+/// Runs `cargo`, and returns the distinct warnings in `files` and compile errors in any file, as text, together with cargo's whole output.
 pub fn warnings(mut cargo: Command, files: &BTreeSet<String>) -> Result<(BTreeSet<String>, String), String> {
     let output = cargo.stderr(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("clippy: {error}"))?;

@@ -16,7 +16,7 @@ const CHECKSUM: u64 = 0x17fc_cf34_6798_a5a6;
 const ARROW: &str = " -> ";
 const DELETED: &str = "deleted";
 
-/// For each file of the release, its path today, unless it was deleted.
+/// The files that are exempt from linting: for each Rust file of the first release, its current path, or `None` if it was deleted.
 #[derive(Debug)]
 pub struct Exempt(BTreeMap<String, Option<String>>);
 
@@ -83,7 +83,7 @@ impl Exempt {
         Ok(std::fs::write(root.join(LIST), self.to_text())?)
     }
 
-    /// `renames` has lines of status, old path and new path, separated by tabs.
+    /// Updates the paths of exempt files that no longer exist. `renames` has lines of status, old path and new path, separated by tabs.
     fn follow(&mut self, renames: &str, exists: impl Fn(&str) -> bool) {
         let paths = renames
             .lines()

@@ -7,15 +7,16 @@ use std::process::Command;
 
 use crate::{layout, process};
 
-/// The record of one check.
+/// A cache of the inputs that have passed one check.
 pub struct Passed {
     directory: PathBuf,
-    /// Everything beside the input that the result depends on.
+    /// A hash of what the check's result depends on besides its input: the tool's version and its settings file.
     settings: DefaultHasher,
 }
 
 impl Passed {
-    /// The record of a check that `tool` makes as the file `settings` says.
+    /// Opens the cache of the check named `check`. Its entries are valid only for this version of `tool` and these contents of the file
+    /// `settings`.
     pub fn open(check: &str, tool: &mut Command, settings: &str) -> Result<Passed, String> {
         let text = fs::read(layout::root().join(settings)).map_err(|error| format!("{settings}: {error}"))?;
         let mut hasher = DefaultHasher::new();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::layout;
 
 const FILE: &str = "durations.txt";
-/// The order of shorter tasks does not matter, so they are not listed.
+/// Tasks that take fewer seconds than this are not listed, since their order does not matter.
 const SHORTEST_SECONDS: u64 = 4;
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -30,12 +30,12 @@ impl Durations {
         Durations(text.lines().filter_map(entry).collect())
     }
 
-    /// Zero for a task that is not listed.
+    /// The recorded duration of a task, or zero if it is not listed.
     pub fn of(&self, name: &str) -> Duration {
         Duration::from_secs(self.0.get(name).copied().unwrap_or(0))
     }
 
-    /// Updates the copy in the build directory. It is only a hint, so a failure is ignored.
+    /// Saves measured durations in the build directory's `durations.txt`. They are only a hint, so a failure is ignored.
     pub fn record<'a>(measured: impl Iterator<Item = (&'a str, Duration)>) {
         let _ = fs::write(layout::target().join(FILE), Durations::read().text_with(measured));
     }

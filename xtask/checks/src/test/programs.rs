@@ -35,7 +35,7 @@ impl Artifact {
         self.manifest_path.parent().unwrap_or(Path::new("."))
     }
 
-    /// The package's folder, and `unit` or the name of an integration test program.
+    /// The prefix of this program's task names: the package's folder, and `unit` or the name of the integration test program.
     fn name(&self) -> String {
         let folder = self.package().strip_prefix(layout::root()).unwrap_or(self.package());
         let folder = folder.strip_prefix("crates").unwrap_or(folder).display();

@@ -1,4 +1,4 @@
-//! Turns off one search or one special rule at a time, and prints what is lost and saved.
+//! An ablation study: turns off one search or one special rule at a time, and prints the bugs that are lost and the time that is saved.
 
 use anyhow::Result;
 use rayon::prelude::*;
@@ -7,7 +7,8 @@ use super::curve::table;
 use super::score::{Outcome, Selection, missed};
 use super::suite::Effort;
 
-/// The table of these rules, and the bugs that each loses. No rule changes the first run, so the bugs that the quick effort finds are left out.
+/// A table of the bugs lost and the time saved without each of these rules. No rule changes the first run, so the bugs that the quick
+/// effort finds are left out.
 pub fn report(selection: &Selection<'_>, rules: &[String], seed: u64) -> Result<String> {
     let (unmutated, all) = (selection.hunt_tests(&[])?, Vec::from_iter(0..selection.bugs.len()));
     let bugs = missed(&selection.hunt_bugs(&all, (Effort::Quick, seed, None), &unmutated)?);

@@ -1,6 +1,7 @@
-//! The tables of a score: the bugs that each tool finds within a given CPU time for each test.
+//! The tables of the corpus benchmark: the bugs that each tool finds within a given CPU time for each test.
 //!
-//! A cell has the median over the seeds, and their range if they differ. A peer's trials stand in for its seeds.
+//! A cell has the median over the seeds, and their range if they differ. For a peer (a tool that deadheat is compared with), the stored
+//! trials take the place of seeds.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,16 +19,16 @@ const SECONDS: [f64; 6] = [0.05, 0.1, 0.2, 0.5, 1.0, PEER_SECONDS];
 /// A bug is hard if the default effort needs more schedules than this.
 const FEW_SCHEDULES: u32 = 10;
 
-/// A bug with all that is measured for it.
+/// A bug of the corpus, with its project and the index of its results.
 pub struct Row<'a> {
     pub project: &'a str,
     pub language: Language,
     pub bug: &'a Bug,
-    /// Its position in the outcomes.
+    /// The index of the bug in each list of outcomes.
     pub index: usize,
 }
 
-/// The counts of several seeds.
+/// One count for each seed. It is displayed as the median, with the range if the counts differ.
 #[derive(Debug, PartialEq, Eq)]
 struct Spread(Vec<usize>);
 
@@ -43,7 +44,7 @@ impl fmt::Display for Spread {
     }
 }
 
-/// Some bugs, and the outcomes of each seed.
+/// A set of bugs, and deadheat's outcomes on them for each seed, from which the tables are computed.
 pub struct Score<'a> {
     pub rows: Vec<&'a Row<'a>>,
     pub seeds: &'a [Outcomes],
@@ -56,12 +57,12 @@ pub fn table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> St
     line(head) + &rule + &rows.into_iter().map(|row| line(&row)).collect::<String>()
 }
 
-/// The CPU seconds and the runs after which a peer's trial found a bug.
+/// The CPU seconds and the number of runs that a comparison tool needed to find the bug in trial `number`. `None` if it missed the bug.
 fn trial(row: &Row<'_>, peer: Peer, number: usize) -> Option<(f64, u32)> {
     row.bug.trials.get(&peer)?.get(number).copied()?
 }
 
-/// The time that both tools get for a bug: what deadheat costs in its test, up to the limit of the peers' trials.
+/// The CPU seconds that both tools get for a bug: deadheat's cost for its test, up to the time limit of the other tools' trials.
 fn equal_time(outcome: &Outcome) -> f64 {
     outcome.price.min(PEER_SECONDS)
 }
@@ -89,7 +90,8 @@ impl<'a> Score<'a> {
         Spread((0..trials).map(count).collect())
     }
 
-    /// `counts` also gets the number of the trial that goes with the seed.
+    /// For each seed, the number of bugs whose outcome satisfies `counts`. That predicate also gets the number of the comparison tool's
+    /// trial that is paired with the seed.
     fn count_outcomes(&self, effort: Effort, counts: impl Fn(&Row<'_>, &Outcome, usize) -> bool) -> Spread {
         let count = |(number, seed): (usize, &Outcomes)| {
             let counted = |row: &&&Row<'_>| counts(row, &seed[&effort][row.index], number % TRIALS);
@@ -98,7 +100,7 @@ impl<'a> Score<'a> {
         Spread(self.seeds.iter().enumerate().map(count).collect())
     }
 
-    /// The bugs that deadheat misses, and those that the strongest peer misses with the same CPU time.
+    /// The number of bugs that deadheat misses, and the number that the strongest comparison tool misses with the same CPU time.
     fn misses_at_equal_time(&self, effort: Effort) -> [Spread; 2] {
         [
             self.count_outcomes(effort, |_, outcome, _| !is_found_within(outcome, equal_time(outcome))),
@@ -114,7 +116,7 @@ impl<'a> Score<'a> {
         self.seeds.iter().map(of_seed).sum::<f64>() / (self.seeds.len() * self.rows.len()) as f64
     }
 
-    /// The curve of bugs that all have these peers.
+    /// A table of the bugs that each tool finds within each CPU time. All bugs must have trials of these `peers`, the comparison tools.
     pub fn curve(&self, peers: &[Peer]) -> String {
         let line = |title: &str, of_peer: &dyn Fn(Peer) -> String, of_effort: &dyn Fn(Effort) -> String| {
             let cells = peers.iter().copied().map(of_peer).chain(self.efforts().map(of_effort));
@@ -151,7 +153,7 @@ impl<'a> Score<'a> {
         table(&head, [first].into_iter().chain(SECONDS.map(within)).chain([whole]))
     }
 
-    /// The misses of each effort beside those of a peer with the same CPU time.
+    /// A table of the bugs that each effort misses, beside those that the comparison tool `peer` misses with the same CPU time.
     pub fn comparison(&self, peer: Peer) -> String {
         let head = [
             "effort",
@@ -171,7 +173,7 @@ impl<'a> Score<'a> {
         table(&head.map(String::from), self.efforts().map(line))
     }
 
-    /// The misses of one effort at equal CPU time, for each group of bugs.
+    /// A table of the bugs that one effort and the strongest comparison tool miss at equal CPU time, for each group of bugs.
     fn by_group(&self, title: &str, effort: Effort, group_of: for<'r> fn(&'r Row<'_>) -> &'r str) -> String {
         let mut sizes = BTreeMap::<&str, usize>::new();
         self.rows
@@ -198,7 +200,7 @@ impl<'a> Score<'a> {
         table(&head.map(String::from), sizes.into_iter().map(line))
     }
 
-    /// Where the misses of an effort are, by operator and by project.
+    /// Two tables of the bugs that an effort misses: by mutation operator and by project.
     pub fn details(&self, effort: Effort) -> String {
         let operators = self.by_group("operator", effort, |row| operator_of(&row.bug.mutant));
         operators + "\n" + &self.by_group("project", effort, |row| row.project)

@@ -1,4 +1,5 @@
-//! The floor: what deadheat finds in the unmutated tests, and the races there that ThreadSanitizer reports and deadheat passes.
+//! The "floor" section of the corpus report: deadheat's findings in the unmutated tests, and the races that ThreadSanitizer reports in
+//! those that deadheat passes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -9,7 +10,7 @@ use super::labelling::FLOOR_RUNS;
 use super::labels::TestLabel;
 use super::suite::{Effort, Hunt};
 
-/// The report on these tests, each with its project's name. `hunts` has their results at each effort.
+/// The report on the unmutated `tests`, each given with its project's name. `hunts` has deadheat's results for them at each effort.
 pub fn report(tests: &[(&str, &TestLabel)], hunts: &BTreeMap<Effort, Vec<Hunt>>) -> Result<String> {
     let (mut findings, mut passed_races) = (String::new(), String::new());
     for (index, (project, label)) in tests.iter().enumerate() {

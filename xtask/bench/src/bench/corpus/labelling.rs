@@ -1,4 +1,5 @@
-//! Decides which mutants of a project are bugs, and runs the peers on those. Every step skips what the labels already have.
+//! Decides which mutants of a project are bugs, and runs the peers (the tools that deadheat is compared with) on those. Every step skips
+//! what the stored labels already have.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,27 +16,27 @@ use super::repeat::{self, Pace, Series, repeat, rounded};
 use super::suite::{self, Search};
 use super::{source, speed};
 
-/// The CPU seconds after which a peer's trial ends.
+/// The CPU seconds after which a comparison tool's search for one bug ends.
 pub const PEER_SECONDS: f64 = 2.0;
-/// The runs in which ThreadSanitizer 23 lists the races of an unmutated test.
+/// The number of runs in which ThreadSanitizer 23 lists the races of an unmutated test.
 pub const FLOOR_RUNS: u32 = 10;
 /// A mutant is trivial if this many native runs all fail.
 const TRIVIAL_RUNS: u32 = 5;
-/// The CPU seconds for which each peer searches a candidate.
+/// The CPU seconds for which each comparison tool tries to make a test fail with a new mutant.
 const CANDIDATE_SECONDS: f64 = 0.4;
-/// The CPU seconds for which each peer must fail to break an unmutated test.
+/// The CPU seconds for which an unmutated test must keep passing under each comparison tool.
 const CONTROL_SECONDS: f64 = 1.0;
-/// The tests in which one mutant is tried.
+/// The maximum number of tests in which one mutant is tried.
 const TESTS_PER_MUTANT: usize = 2;
 
-/// The labelling of one project.
+/// The process of deciding which mutants of one project are bugs, with its results so far.
 pub struct Labelling<'a> {
     workspace: &'a Workspace<'a>,
     labels: Mutex<Labels>,
 }
 
 impl<'a> Labelling<'a> {
-    /// Continues from the committed labels.
+    /// Starts labelling a project, continuing from the labels that are committed in the repository.
     pub fn new(workspace: &'a Workspace<'a>) -> Result<Labelling<'a>> {
         Ok(Labelling {
             workspace,
@@ -43,7 +44,7 @@ impl<'a> Labelling<'a> {
         })
     }
 
-    /// The labels so far.
+    /// Locks and returns the labels that have been made so far.
     pub fn labels(&self) -> MutexGuard<'_, Labels> {
         self.labels.lock().expect("no thread panics with the lock")
     }
@@ -54,7 +55,7 @@ impl<'a> Labelling<'a> {
         labels.save()
     }
 
-    /// The peers that label: native runs, the strongest peer, and random sleeps.
+    /// The comparison tools that decide whether a mutant is a bug: native runs, the strongest one for the language, and random sleeps.
     fn labelling_peers(&self) -> BTreeSet<Peer> {
         [
             Peer::Native,
@@ -64,7 +65,7 @@ impl<'a> Labelling<'a> {
         .into()
     }
 
-    /// Examines the new tests, and then candidates until the project has had this many.
+    /// Examines the project's new tests, and then pairs of a mutant and a test until a total of `candidates` such pairs have been labelled.
     pub fn label(&self, candidates: usize) -> Result<()> {
         self.label_tests()?;
         for round in self.rounds()? {
@@ -100,7 +101,7 @@ impl<'a> Labelling<'a> {
         })
     }
 
-    /// Runs an unmutated test under the peers.
+    /// Runs an unmutated test under the comparison tools, to measure its run time and to see whether it fails without any mutant.
     fn control(&self, test: &str) -> Result<TestLabel> {
         let mut label = TestLabel {
             test: test.into(),
@@ -128,7 +129,8 @@ impl<'a> Labelling<'a> {
         Ok(label)
     }
 
-    /// The candidates, in rounds: each mutant with its first test, and then with its second. In a round, the operators take turns.
+    /// The pairs of a mutant and a test to try, in rounds: each mutant with its first test, and then with its second. Within a round, the
+    /// mutation operators alternate.
     fn rounds(&self) -> Result<Vec<Vec<Candidate>>> {
         let mut reaching = BTreeMap::<String, Vec<String>>::new();
         let tests: Vec<TestLabel> = self.labels().tests.values().cloned().collect();
@@ -161,7 +163,7 @@ impl<'a> Labelling<'a> {
         Ok((0..TESTS_PER_MUTANT).map(|number: usize| round(number)).collect())
     }
 
-    /// The mutants whose sites some native runs of a test reach.
+    /// The names of the mutants whose code is reached in a few native runs of a test.
     fn reached(&self, label: &TestLabel) -> Result<BTreeSet<String>> {
         let log = tempfile::NamedTempFile::new()?;
         let launch = Peer::Sleeps.launch(self.workspace, &label.test, None)?;
@@ -212,7 +214,7 @@ impl<'a> Labelling<'a> {
         )
     }
 
-    /// Hunts the candidates that have this rejection with deadheat.
+    /// Runs deadheat on the mutants that were rejected for this reason, and relabels as bugs those in which it has a new finding.
     pub fn hunt_survivors(&self, rejection: Rejection) -> Result<()> {
         let labels = self.labels();
         let rejected = labels
@@ -243,7 +245,7 @@ impl<'a> Labelling<'a> {
         })
     }
 
-    /// Makes the trials of the peers that the bugs still lack.
+    /// Runs the comparison tools' trials that are still missing for the project's bugs.
     pub fn run_peers(&self) -> Result<()> {
         let mut lacking = Vec::new();
         for bug in self.labels().bugs() {
@@ -285,7 +287,8 @@ fn races(launch: Launch, pace: Pace) -> Result<BTreeMap<String, u32>> {
     Ok(races)
 }
 
-/// The file and line of a race or a use after free, from the last line of ThreadSanitizer's report. Columns count inserted text.
+/// The file and line of a race or a use after free, from the last line of ThreadSanitizer's report. The column is dropped, since the text
+/// that mutants insert shifts it.
 fn race_in_summary(line: &str) -> Option<String> {
     let summary = line.strip_prefix("SUMMARY: ThreadSanitizer: ")?;
     let (place, function) = summary.split_once(" in ")?;

@@ -14,12 +14,12 @@ use super::peer::Peer;
 use super::project::{self, Language, Project};
 use super::repeat::Pace;
 
-/// What the unmutated test does.
+/// How a test behaves without any mutant: its run times, and whether a tool makes it fail.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TestLabel {
     pub test: String,
     pub pace: BTreeMap<Peer, Pace>,
-    /// A tool under which the test fails. Such a test gets no mutants, and is only part of the floor.
+    /// A tool under which the test fails. Such a test gets no mutants, and appears only in the report on unmutated tests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fails_under: Option<Tool>,
     /// The races that ThreadSanitizer 23 reports, each with the number of runs that did.
@@ -27,7 +27,7 @@ pub struct TestLabel {
     pub races: BTreeMap<String, u32>,
 }
 
-/// What has made a test fail.
+/// The tool that has made a test fail: deadheat, or one of the tools that it is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tool {
@@ -36,7 +36,7 @@ pub enum Tool {
     Peer(Peer),
 }
 
-/// One search of a peer for a bug: the CPU seconds and the runs up to its first failure, or nothing if the time limit came first.
+/// One search of a comparison tool for a bug: the CPU seconds and the runs up to its first failure, or `None` if the time limit came first.
 pub type Trial = Option<(f64, u32)>;
 
 /// A mutant that some tool has made fail, and that passes some native runs.
@@ -50,7 +50,7 @@ pub struct Bug {
 }
 
 impl Bug {
-    /// The peer of each trial that is still to be made.
+    /// The comparison tool of each trial that is still missing for this bug. A tool is repeated if it lacks several.
     pub fn lacking_trials(&self, language: Language) -> impl Iterator<Item = Peer> {
         let made = |peer: &Peer| self.trials.get(peer).map_or(0, Vec::len);
         let lacking = move |peer: &Peer| std::iter::repeat_n(*peer, peer.trials(language).saturating_sub(made(peer)));
@@ -58,26 +58,26 @@ impl Bug {
     }
 }
 
-/// A mutant in one test.
+/// A mutant together with one test, which may turn out to be a bug.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Candidate {
     pub mutant: String,
     pub test: String,
 }
 
-/// Why a candidate is no bug.
+/// Why a mutant does not count as a bug in one test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Rejection {
-    /// It fails in every native run.
+    /// The mutated test fails in every native run.
     Trivial,
-    /// The peers have not made it fail, and deadheat has not tried yet.
+    /// The comparison tools have not made the mutated test fail, and deadheat has not tried yet.
     SurvivesPeers,
-    /// No tool has made it fail.
+    /// No tool has made the mutated test fail.
     Survives,
 }
 
-/// One line of the file.
+/// One line of a project's labels file.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Line {
@@ -86,7 +86,7 @@ enum Line {
     Rejected(Rejection, String, Vec<String>),
 }
 
-/// The labels of one project.
+/// What is known about one project's tests, and which of its mutants are bugs.
 #[derive(Debug, Default, PartialEq)]
 pub struct Labels {
     file: PathBuf,
@@ -96,7 +96,7 @@ pub struct Labels {
 }
 
 impl Labels {
-    /// The committed labels of a project; none for a new one.
+    /// Loads the committed labels of a project. They are empty for a new project.
     pub fn load(project: &Project) -> Result<Labels> {
         Labels::read(project::directory().join(format!("labels/{}.jsonl", project.name)))
     }
@@ -128,7 +128,7 @@ impl Labels {
         Ok(labels)
     }
 
-    /// Replaces the file.
+    /// Writes all labels to the project's labels file, replacing it atomically.
     pub fn save(&self) -> Result<()> {
         let mut rejected = BTreeMap::<_, Vec<String>>::new();
         for (candidate, why) in &self.rejected {
@@ -178,7 +178,7 @@ impl Labels {
         self.rejected.insert(candidate, why);
     }
 
-    /// Adds a peer's trial to a bug.
+    /// Records the result of one search of a comparison tool for the bug of this mutant.
     pub fn add_trial(&mut self, mutant: &str, peer: Peer, trial: Trial) {
         if let Some(bug) = self.bugs.get_mut(mutant) {
             bug.trials.entry(peer).or_default().push(trial);

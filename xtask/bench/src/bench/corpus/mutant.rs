@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::fmt;
 use std::ops::Range;
 
-/// A kind of fault. benches/README.md has an example of each.
+/// A mutation operator: a kind of fault that is injected into a program. benches/README.md has an example of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operator {
     /// The mutex is unlocked and locked between a wait and the test of its condition.
@@ -51,11 +51,11 @@ pub struct Wrap {
 /// The placeholder for a mutant's number.
 pub const ID: &str = "@ID";
 
-/// One fault at one place.
+/// One injected fault at one place of a source file.
 #[derive(Clone, Debug)]
 pub struct Mutant {
     pub operator: Operator,
-    /// The path below the project's directory.
+    /// The path of the mutated file, relative to the project's directory.
     pub file: String,
     pub line: usize,
     pub column: usize,
@@ -81,7 +81,7 @@ pub fn operator_of(name: &str) -> &str {
     name.split(':').next().unwrap_or_default()
 }
 
-/// The source with these numbered mutants. Their wraps must nest.
+/// The source text with the insertions of these numbered mutants. The ranges of their `wraps` must nest or be disjoint.
 pub fn apply<'a>(source: &str, mutants: impl IntoIterator<Item = (usize, &'a Mutant)>) -> String {
     let mut wraps: Vec<(usize, &Wrap)> = Vec::new();
     for (number, mutant) in mutants {

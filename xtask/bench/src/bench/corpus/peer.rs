@@ -1,4 +1,4 @@
-//! The tools that search by repeating a test.
+//! The peers: the tools that deadheat is compared with. Each searches for bugs by repeating a test.
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
@@ -6,26 +6,28 @@ use serde::{Deserialize, Serialize};
 use super::build::{Build, Launch, Workspace};
 use super::project::Language;
 
-/// Reports that are no race, and are not what the corpus asks about, stay off. No run pays for symbols or for the sleep at its exit.
+/// ThreadSanitizer's options. They turn off reports that the corpus is not about, and spare each run the symbolisation and the sleep at
+/// exit.
 const TSAN_OPTIONS: &str = "halt_on_error=1 symbolize=0 atexit_sleep_ms=0 report_thread_leaks=0 report_signal_unsafe=0";
 
-/// The trials of the strongest peer for each bug.
+/// The number of searches that the strongest comparison tool makes for each bug.
 pub const TRIALS: usize = 3;
 
-/// One way to run a test without deadheat.
+/// A tool that deadheat is compared with: one way to run a test repeatedly without deadheat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Peer {
     Native,
     Tsan22,
-    /// With adaptive delay.
+    /// ThreadSanitizer 23 with its adaptive delay enabled.
     Tsan23,
-    /// Native runs with random sleeps, above all in the mutant's own window. It knows the mutant, so it only labels.
+    /// Native runs with random sleeps, mainly at the injected fault. This uses knowledge of the mutant, so it only labels bugs and is not
+    /// scored.
     Sleeps,
 }
 
 impl Peer {
-    /// The peers that are scored for a language, the strongest last.
+    /// The comparison tools that are scored for a language, the strongest last.
     pub fn scored(language: Language) -> &'static [Peer] {
         match language {
             Language::C | Language::Cxx => &[Peer::Native, Peer::Tsan22, Peer::Tsan23],
@@ -46,7 +48,7 @@ impl Peer {
         if self == Peer::strongest(language) { TRIALS } else { 1 }
     }
 
-    /// The heading of its column.
+    /// The heading of this tool's column in the tables.
     pub fn title(self) -> &'static str {
         match self {
             Peer::Native => "native repeats",
@@ -56,7 +58,7 @@ impl Peer {
         }
     }
 
-    /// How the peer runs a test, with one mutant or none.
+    /// The command and environment with which this tool runs a test, with one mutant or none.
     pub fn launch(self, workspace: &Workspace<'_>, test: &str, mutant: Option<&str>) -> Result<Launch> {
         let of = |build| workspace.launch(build, test, mutant);
         Ok(match self {

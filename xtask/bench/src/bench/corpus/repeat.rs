@@ -1,6 +1,6 @@
-//! Repeats a test until it fails or has used a given CPU time. That is how the peers search.
+//! Repeats a test until it fails or has used a given CPU time. That is how the peers, the tools that deadheat is compared with, search.
 //!
-//! A run that hangs is charged as an ordinary run, so no peer pays for a test runner's timeout.
+//! A run that hangs is charged the CPU time of a normal run, so no peer pays for a test runner's timeout.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -17,15 +17,15 @@ use wait4::Wait4;
 
 use super::build::Launch;
 
-/// A run hangs if it takes this many times as long as the unmutated test, and one of the two margins more.
+/// A run counts as hanging once it takes this many times as long as the unmutated test, plus `HANG_WALL_MARGIN` or `HANG_CPU_MARGIN`.
 const HANG_FACTOR: f64 = 20.0;
 const HANG_WALL_MARGIN: f64 = 3.0;
 const HANG_CPU_MARGIN: f64 = 1.0;
 const POLL_INTERVAL: Duration = Duration::from_millis(15);
-/// The most runs of a sleeping test that overlap.
+/// The maximum number of runs of a mostly sleeping test that are made at the same time.
 const MAX_OVERLAP: f64 = 48.0;
 
-/// The seconds of one run of the unmutated test.
+/// The wall-clock and CPU seconds of one run of the unmutated test.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Pace {
     pub wall: f64,
@@ -33,10 +33,10 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// The limits of a test that has not been measured.
+    /// The assumed run time of a test that has not been measured. Its limits for hangs are derived from this.
     pub const UNKNOWN: Pace = Pace { wall: 0.5, cpu: 0.5 };
 
-    /// The shortest wall time of three runs, and their median CPU time.
+    /// Measures a test in three runs, and returns the shortest wall time and the median CPU time.
     pub fn measure(launch: &Launch) -> Result<Pace> {
         let (mut wall, mut cpus) = (f64::MAX, [0.0; 3]);
         for cpu in &mut cpus {
@@ -52,17 +52,17 @@ impl Pace {
     }
 }
 
-/// Seconds with the precision that labels keep.
+/// Rounds seconds up to four decimal places, the precision that the labels file keeps.
 pub fn rounded(seconds: f64) -> f64 {
     (seconds * 1e4).ceil() / 1e4
 }
 
-/// What a series of runs has shown.
+/// The totals of repeated runs of one test.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Series {
     pub runs: u32,
     pub failures: u32,
-    /// The CPU seconds of all its runs.
+    /// The CPU seconds of all runs of the series.
     pub cpu: f64,
 }
 
@@ -156,8 +156,8 @@ fn cpu_seconds(process: &Path) -> Option<f64> {
     Some(times.filter_map(|ticks| ticks.parse::<f64>().ok()).sum::<f64>() / 100.0)
 }
 
-/// The scheduler's statistics of each thread, if all wait without a timeout. If two samples are equal, no thread ran in between.
-/// ThreadSanitizer has one thread of its own, which sleeps in a loop.
+/// The kernel's `schedstat` of each thread, if all threads wait without a timeout. If two such samples are equal, no thread ran in between.
+/// With `has_tsan`, one thread may sleep, since ThreadSanitizer has one of its own that sleeps in a loop.
 fn blocked_threads(process: &Path, has_tsan: bool) -> Option<Vec<String>> {
     let (mut statistics, mut may_sleep) = (Vec::new(), has_tsan);
     for thread in fs::read_dir(process.join("task")).ok()? {
@@ -174,7 +174,7 @@ fn blocked_threads(process: &Path, has_tsan: bool) -> Option<Vec<String>> {
 /// How a thread waits.
 #[derive(Debug, PartialEq, Eq)]
 enum Blocked {
-    /// Only another thread can wake it.
+    /// The thread waits without a timeout, so only another thread can wake it.
     Forever,
     Asleep,
     No,

@@ -1,4 +1,4 @@
-//! Scores a selection, and puts the curves and the floor together.
+//! Scores the selected bugs, and joins their tables and the findings in the unmutated tests into one report.
 
 use std::fmt::Write;
 
@@ -12,7 +12,8 @@ use super::project::{Half, Language};
 use super::score::{Outcomes, Selection, missed};
 use super::suite::Effort;
 
-/// The report on these efforts and seeds. That of the check half does not say where its misses are.
+/// The corpus report for these efforts and seeds. For the check half, which is held out from tuning, it does not say which bugs were
+/// missed.
 pub fn report(selection: &Selection<'_>, half: Half, efforts: &[Effort], seeds: &[u64]) -> Result<String> {
     for bug in &selection.bugs {
         let is_complete = bug.label.lacking_trials(bug.project.language).next().is_none();

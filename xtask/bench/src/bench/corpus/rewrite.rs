@@ -1,4 +1,4 @@
-//! Finds the places of a source file at which an operator applies.
+//! Finds the places of a source file at which a mutation operator applies.
 //!
 //! The rules see syntax and names, and no types. So some mutants do not compile, and the build removes those. Others are never
 //! reached or change nothing, and the labelling removes those.
@@ -74,13 +74,13 @@ struct Call<'t> {
     node: Node<'t>,
     /// The last identifier of the callee.
     name: Node<'t>,
-    /// The object of a method.
+    /// The object on which a method is called. `None` for a free function.
     receiver: Option<Node<'t>>,
     arguments: Vec<Node<'t>>,
 }
 
 impl<'t> Call<'t> {
-    /// The call that a node is. The three grammars name its parts almost alike.
+    /// Parses a syntax node as a call, if it is one. The grammars of C, C++ and Rust name the parts of a call almost alike.
     fn of(node: Node<'t>) -> Option<Call<'t>> {
         let callee = (node.kind() == "call_expression").then(|| node.child_by_field_name("function"))??;
         let part = |fields: [&str; 2]| fields.into_iter().find_map(|field| callee.child_by_field_name(field));

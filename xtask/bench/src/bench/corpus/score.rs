@@ -1,4 +1,4 @@
-//! Hunts the bugs of one half with deadheat, as suites.
+//! Runs deadheat on the bugs of one half of the corpus (tuning or check), grouped into test suites.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::project::Project;
 use super::speed;
 use super::suite::{self, Effort, Hunt, Search, THOROUGH_SECONDS};
 
-/// With fewer tests than this, all languages share one suite, so that no test gets much of a suite's fixed price.
+/// With fewer tests than this, all languages share one suite, so that no test gets a large share of the fixed part of a suite's budget.
 const TESTS_FOR_SEVERAL_SUITES: usize = 150;
 
 const SAMPLED_BUGS_PER_TEST: usize = 5;
@@ -28,21 +28,21 @@ pub struct Selection<'a> {
     places: &'a Places,
     pub bugs: Vec<Entry<'a, Bug>>,
     pub tests: Vec<Entry<'a, TestLabel>>,
-    /// The factor by which the measured CPU times are divided.
+    /// How much slower this machine is than the reference machine. Measured CPU times are divided by it.
     pub slowdown: f64,
 }
 
-/// What one search made of one bug.
+/// The result of one deadheat search for one bug.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// It proved a finding that the unmutated test does not have.
+    /// Whether the search proved a finding that the unmutated test does not have.
     pub is_found: bool,
     pub hunt: Hunt,
-    /// The CPU seconds that a user pays for the test at this effort: those of the unmutated test, or of this hunt if they are more.
+    /// The CPU seconds that the test costs a user at this effort: those of the unmutated test, or of this hunt if they are more.
     pub price: f64,
 }
 
-/// An effort, a seed, and the rule that is turned off.
+/// The settings of one search: an effort, a seed, and the name of a search rule that is turned off, if any.
 pub type Variant<'a> = (Effort, u64, Option<&'a str>);
 
 /// The hunts of the unmutated tests, for each effort.
@@ -114,7 +114,7 @@ impl<'a> Selection<'a> {
         Ok(in_order.into_values().map(converted).collect())
     }
 
-    /// Hunts the unmutated tests at these efforts, and at the default one, whose findings are no mutant's.
+    /// Hunts the unmutated tests at these efforts, and always at the default one, whose findings are then not attributed to any mutant.
     pub fn hunt_tests(&self, efforts: &[Effort]) -> Result<Unmutated> {
         let is_wanted = |effort: &Effort| *effort == Effort::Default || efforts.contains(effort);
         let hunt = |effort: Effort| {
@@ -202,7 +202,7 @@ impl<'a, Label> Entry<'a, Label> {
 }
 
 impl Entry<'_, Bug> {
-    /// The project and the mutant.
+    /// The bug's name in reports: the name of its project and that of its mutant.
     pub fn name(&self) -> String {
         format!("{} {}", self.project.name, self.label.mutant)
     }

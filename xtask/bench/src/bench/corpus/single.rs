@@ -1,4 +1,4 @@
-//! Hunts each bug by itself with `deadheat hunt`, which has no price.
+//! Hunts each bug by itself with `deadheat hunt`, which is not limited by the default budget of a test suite.
 
 use std::process::{Command, Stdio};
 
@@ -11,7 +11,8 @@ use super::project::Language;
 use super::score::Selection;
 use crate::layout::part;
 
-/// The number of bugs that such a hunt proves, for each language. It names no miss, so it suits both halves.
+/// Reports how many bugs `deadheat hunt` proves, for each language. It names no missed bug, so it also suits the held-out half of the
+/// corpus.
 pub fn report(selection: &Selection<'_>, places: &Places) -> Result<String> {
     let bugs = selection.bugs.par_iter().with_max_len(1);
     let hunts = bugs.map(|bug| Ok((bug.project.language, has_finding(places, &bug.launch)?)));
@@ -24,7 +25,7 @@ pub fn report(selection: &Selection<'_>, places: &Places) -> Result<String> {
     Ok([Language::C, Language::Cxx, Language::Rust].map(line).concat())
 }
 
-/// Only tests without a finding have mutants, so any finding is the mutant's.
+/// Whether `deadheat hunt` has a finding in a mutated test. Only tests without findings get mutants, so the mutant must be the cause.
 fn has_finding(places: &Places, test: &Launch) -> Result<bool> {
     let directory = tempfile::tempdir_in(&places.cache)?;
     let mut command = Command::new(places.dist.join(part::TOOL));

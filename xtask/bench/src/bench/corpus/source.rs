@@ -11,7 +11,7 @@ use super::project::Source;
 
 const TSAN_23: &str = "compiler-rt23_linux-64=23.1.3";
 
-/// The package managers lock their directories, so one download runs at a time.
+/// The lock that lets only one download run at a time, because the package managers lock their directories.
 static DOWNLOAD: Mutex<()> = Mutex::new(());
 
 /// Runs a command and returns its standard output. The error has its standard error.
@@ -56,7 +56,8 @@ pub fn unpack(source: &Source, cache: &Path, tree: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Debian's own patches are left out, since an update of them would move the lines that name the mutants.
+/// The upstream source archive of a Debian package, downloaded if necessary. Debian's patches are left out, since an update of them would
+/// move the lines by which mutants are named.
 fn debian_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
     let find = || matching(downloads, &[format!("{package}.orig.tar.*z*")]).map(|files| downloads.join(&files[0]));
     if let Ok(archive) = find() {

@@ -1,4 +1,4 @@
-//! Converts CPU times between machines, since the peers' trials are stored and deadheat is measured later.
+//! Converts CPU times between machines, since the results of the peers (the comparison tools) are stored and deadheat is measured later.
 //!
 //! Most of a peer's time goes into starting processes and threads. So the reference is one run of a program that only starts a
 //! thread, under ThreadSanitizer.
@@ -16,11 +16,11 @@ use super::source;
 const PROGRAM: &str = "#include <pthread.h>
 void *work(void *argument) { return argument; }
 int main(void) { pthread_t thread; return pthread_create(&thread, 0, work, 0) || pthread_join(thread, 0); }";
-/// The CPU seconds of that program on the machine whose seconds all tables use.
+/// The CPU seconds that `PROGRAM` takes under ThreadSanitizer on the reference machine, to which all tables convert their times.
 const REFERENCE_SECONDS: f64 = 0.025;
 const RUNS: usize = 41;
 
-/// How many CPU seconds this machine needs for one of the reference machine, while all its cores are busy.
+/// The factor by which this machine needs more CPU time than the reference machine, measured while all its cores are busy.
 pub fn slowdown() -> Result<f64> {
     let directory = tempfile::tempdir()?;
     fs::write(directory.path().join("start.c"), PROGRAM)?;

@@ -13,8 +13,8 @@ use super::subjects::{Origin, Subject};
 use crate::layout;
 use crate::real::{sources, steps};
 
-/// Stands for `CC` or `CXX`. Build systems remember its path, which stays the same when the installation changes.
-/// It records the call that links the subject.
+/// A shell script that is used as `CC` or `CXX`, and records the command that links the benchmarked program. Build systems remember its
+/// path, which stays the same when the deadheat installation changes.
 const COMPILER_WRAPPER: &str = r#"#!/bin/sh
 previous=
 for word; do
@@ -29,11 +29,12 @@ exec "$VERDICT_@DRIVER@" $VERDICT_OPTION "$@"
 const CARGO_BUILD: &str = "cargo rustc --locked --lib --profile test --target x86_64-unknown-linux-gnu \
                            -- -Csave-temps --print link-args > \"$VERDICT_LINK\"";
 
-/// Stable rustc instruments, and clang's runtime is linked. The standard library stays as shipped.
+/// The rustc flags for ThreadSanitizer: stable rustc instruments the code, and clang's runtime is linked. The standard library is not
+/// rebuilt.
 pub const RUST_TSAN_FLAGS: &str = "-Zsanitizer=thread -Zexternal-clangrt -Cunsafe-allow-abi-mismatch=sanitizer \
                                -Clinker=clang-22 -Clink-arg=-fsanitize=thread";
 
-/// A subject's place in the cache, locked against other runs of the benchmark.
+/// A benchmarked program's directory in the cache, locked against other runs of the benchmark.
 pub struct Workspace<'a> {
     subject: &'a Subject,
     directory: PathBuf,

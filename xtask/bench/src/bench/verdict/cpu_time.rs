@@ -14,21 +14,21 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 
 use super::Fallible;
 
-/// A command that takes longer is killed.
+/// The wall time after which a measured command is killed.
 const LIMIT: Duration = Duration::from_secs(900);
-/// Orphans have this long to end after the command.
+/// How long the processes that a command leaves behind may take to end after it.
 const ORPHAN_LIMIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A command that has ended.
+/// The exit status and the times of a command that has ended.
 pub struct Usage {
     pub status: ExitStatus,
-    /// CPU seconds.
+    /// The user and system CPU seconds of the command and all its descendants.
     pub cpu: f64,
     pub wall: Duration,
 }
 
-/// Runs a command and all that it starts to the end.
+/// Runs a command, waits for it and for all processes that it starts, and returns their total CPU time.
 pub fn measure(command: &mut Command) -> Fallible<Usage> {
     set_child_subreaper(true)?;
     let (before, start) = (children_cpu()?, Instant::now());

@@ -1,11 +1,12 @@
-//! The first line of a small program: `// EXPECT race=1 deadlock=0; CPU 5; FLAGS -std=gnu11; SETTLED; a description`.
+//! Parses the expected result in a small program's first line, such as `// EXPECT race=1 deadlock=0; CPU 5; FLAGS -std=gnu11; SETTLED; a
+//! description`.
 
 /// A class of findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
     /// Findings of these kinds.
     Kinds(&'static [&'static str]),
-    /// Any harmful finding.
+    /// Any finding with the verdict `harmful`, which makes the program fail.
     Failure,
 }
 
@@ -30,21 +31,21 @@ impl Class {
     }
 }
 
-/// What a hunt of the program must come to.
+/// The result that a hunt of a small program must have, as its first line states.
 #[derive(Debug, Default, PartialEq)]
 pub struct Expectation {
-    /// Classes that must have a real finding, or must have none.
+    /// Classes of findings, each with whether the hunt must prove one (true) or must prove none (false).
     classes: Vec<(Class, bool)>,
-    /// The hunt ends by itself within this many CPU seconds.
+    /// If set, the hunt must end by itself within this many CPU seconds.
     pub cpu: Option<f64>,
-    /// No run is stopped at a limit.
+    /// Whether the hunt must have no run that is stopped at a limit.
     pub settled: bool,
     /// Further options of the compiler.
     pub flags: Vec<String>,
 }
 
 impl Expectation {
-    /// Reads the first line of a source file; none if it states no expectation.
+    /// Parses the first line of a source file. Returns `None` if it states no expectation.
     pub fn parse(source: &str) -> Result<Option<Expectation>, String> {
         let Some((_, line)) = source.lines().next().and_then(|line| line.split_once("EXPECT ")) else {
             return Ok(None);

@@ -19,10 +19,10 @@ pub enum Driver {
     Rust,
 }
 
-/// What a subject is instrumented by.
+/// The tool that instruments a benchmarked program: deadheat or ThreadSanitizer.
 #[derive(Clone, Copy)]
 pub enum Toolchain<'a> {
-    /// The installation in this directory.
+    /// The deadheat installation in this directory.
     Deadheat(&'a Path),
     ThreadSanitizer,
 }
@@ -35,7 +35,7 @@ impl Toolchain<'_> {
         }
     }
 
-    /// The program that a driver is.
+    /// The executable of this toolchain's compiler driver for a language.
     pub fn program(self, driver: Driver) -> PathBuf {
         match (self, driver) {
             (Toolchain::Deadheat(dist), Driver::C) => dist.join("bin/deadheat-cc"),
@@ -46,7 +46,7 @@ impl Toolchain<'_> {
         }
     }
 
-    /// The options that every call of a driver gets. Like deadheat's drivers, clang is to accept code that gcc accepts.
+    /// The options for every call of a compiler driver. They also make clang accept code that gcc accepts, as deadheat's drivers do.
     pub fn options(self) -> &'static [&'static str] {
         match self {
             Toolchain::Deadheat(_) => &[],

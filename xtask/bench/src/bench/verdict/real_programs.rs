@@ -1,4 +1,4 @@
-//! The table of real programs.
+//! Measures hunts of real programs against runs under ThreadSanitizer, and prints their table.
 
 use std::path::PathBuf;
 
@@ -11,13 +11,13 @@ use crate::real::steps;
 
 /// A default hunt may cost this many runs under ThreadSanitizer, or [`MINIMUM_BOUND`] if that is more.
 const BOUND_IN_TSAN_RUNS: f64 = 20.0;
-/// CPU seconds.
+/// The CPU seconds that a default hunt may always cost, however short a run under ThreadSanitizer is.
 const MINIMUM_BOUND: f64 = 3.0;
 const TSAN_REPETITIONS: usize = 3;
 /// ThreadSanitizer's exit status after a report.
 const TSAN_REPORTED: i32 = 66;
 
-/// A subject that is linked with the runtime under test.
+/// A benchmarked program that is linked with the runtime under test.
 struct Linked<'a> {
     options: &'a Options,
     subject: &'a Subject,
@@ -99,7 +99,7 @@ fn each(options: &Options, subjects: &[&Subject], mut row: impl FnMut(&Linked) -
     errors
 }
 
-/// Prints the shell command that hunts in each subject. Returns the number of errors.
+/// Links each program and prints the shell command that hunts it, without measuring anything. Returns the number of errors.
 pub fn link_only(options: &Options, subjects: &[&Subject]) -> usize {
     each(options, subjects, |linked| {
         linked.set_up()?;

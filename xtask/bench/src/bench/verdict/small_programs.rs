@@ -9,7 +9,7 @@ use super::link::{Driver, Link, Toolchain, run_quietly};
 use super::workload::Workload;
 use super::{Fallible, Options, empty_directory, median, print_header, yes_or_no};
 
-/// Run n of a hunt has the hunt's seed plus n, so the seeds of two hunts must be far apart.
+/// The distance between the seeds of two hunts. It must be large, since run n of a hunt uses the hunt's seed plus n.
 const SEED_DISTANCE: u64 = 1_000_000;
 
 /// A source file at one optimisation level.

@@ -3,7 +3,7 @@
 use crate::real::programs::{PROGRAMS, SQUASHFS};
 use crate::real::recipe::{Program, Task};
 
-/// Where a subject's sources come from.
+/// Where the sources of a benchmarked program come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// The Debian source package `Program::package`.
@@ -12,13 +12,13 @@ pub enum Origin {
     Crate,
 }
 
-/// A row of a table.
+/// A real program with one workload: one row of the benchmark's table.
 pub struct Subject {
     pub name: String,
     pub program: &'static Program,
     pub origin: Origin,
     pub task: &'static Task,
-    /// A race with an access in one of these functions must be proven.
+    /// If not empty, the hunt must prove a race with an access in one of these functions.
     pub race_in: &'static [&'static str],
 }
 
@@ -64,7 +64,7 @@ const LEVELDB: Task = task(
     ],
 );
 
-/// Each file fills one block and leaves a fragment.
+/// The workload of mksquashfs. Each input file fills one block and leaves a fragment.
 const MKSQUASHFS: Task = task(
     "mksquashfs",
     "mkdir in; head -c 2000000 \"$INPUT\" | split -b 200k - in/part",
@@ -79,7 +79,7 @@ const CWEBP: Task = task(
     &["-quiet", "-mt", "in.ppm", "-o", "out.webp"],
 );
 
-/// Twenty frames of a texture that moves by one pixel in each direction.
+/// The workload of x264: twenty frames of a texture that moves by one pixel in each direction.
 const X264: Task = task(
     "x264",
     "for i in $(seq 20); do tail -c +$((i * 177)) \"$INPUT\" | head -c 38016; done > in.yuv",
@@ -148,7 +148,7 @@ fn subject(program: &'static Program, task: &'static Task) -> Subject {
     }
 }
 
-/// The programs whose default hunt must be complete within the bound.
+/// The real programs of the benchmark. The default hunt of each must be complete within its limit of CPU time.
 pub fn unmodified() -> Vec<Subject> {
     vec![
         subject(recipe("zstd"), &ZSTD),

@@ -16,11 +16,11 @@ const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 pub struct Workload<'a> {
     pub arguments: &'a [&'a str],
     pub environment: &'a [(&'a str, &'a str)],
-    /// Holds the working directory `run`, and the logs, stores and reports.
+    /// The directory that holds the working directory `run`, and the logs, stores and reports.
     pub directory: PathBuf,
 }
 
-/// A hunt that has ended.
+/// The resource usage and the report of a finished hunt.
 pub struct Hunt {
     pub usage: Usage,
     pub report: Report,
@@ -38,7 +38,7 @@ impl Workload<'_> {
         self.directory.join("run")
     }
 
-    /// The command that hunts in a program.
+    /// The `deadheat hunt` command for a program with this workload.
     pub fn hunt_command(&self, options: &Options, program: &Path, hunt_options: &[&str]) -> Command {
         let mut command = Command::new(options.tool());
         command.arg("hunt").args(hunt_options).args(&options.hunt);
@@ -69,7 +69,7 @@ impl Workload<'_> {
         logged(command.env("TSAN_OPTIONS", tsan_options), &self.sanitizer_log())
     }
 
-    /// The output of the last run under ThreadSanitizer.
+    /// The path of the file with the output of the last run under ThreadSanitizer.
     pub fn sanitizer_log(&self) -> PathBuf {
         self.directory.join("tsan.log")
     }

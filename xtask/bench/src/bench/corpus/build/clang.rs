@@ -80,7 +80,7 @@ fn object(objects: &Path, file: &str) -> PathBuf {
     objects.join(file.replace('/', "-") + ".o")
 }
 
-/// Returns the compiler's errors, if it has any.
+/// Compiles one source file into `objects`. Returns the compiler's errors, or an empty string on success.
 fn compile(workspace: &Workspace<'_>, build: Build, file: &str, objects: &Path) -> Result<String> {
     let mut compile = driver(workspace, build, !file.ends_with(".c"));
     compile

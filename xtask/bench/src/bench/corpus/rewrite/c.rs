@@ -1,4 +1,4 @@
-//! The operators for C and C++. The inserted code calls `benches/corpus/runtime/mutants.h`.
+//! The mutation operators for C and C++. The inserted code calls `benches/corpus/runtime/mutants.h`.
 
 use std::sync::LazyLock;
 
@@ -45,7 +45,7 @@ static UPDATE: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// The ends of the names of calls that wake all waiters, each with that of the call that wakes one.
+/// Pairs of name suffixes: that of a call which wakes all waiters, and that of the corresponding call which wakes one.
 const WAKE_ONE: [(&str, &str); 5] = [
     ("broadcast", "signal"),
     ("notify_all", "notify_one"),
@@ -68,7 +68,7 @@ pub(super) fn visit(file: &mut File<'_>, project: &Project, root: Node<'_>) {
 struct Rules<'a, 'f> {
     file: &'a mut File<'f>,
     project: &'a Project,
-    /// Whether the function that is being visited has a guard, or a call with a role.
+    /// Whether the function that is being visited declares a lock guard, or has a call that locks, unlocks, waits, notifies or joins.
     function_synchronises: bool,
 }
 
@@ -235,7 +235,8 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Only functions that synchronise are split, so that the others run at their usual speed.
+    /// Adds a mutant that unlocks and relocks between an `if`'s condition and its body. Functions that do not synchronise get none, so that
+    /// they run at their usual speed.
     fn split(&mut self, statement: Node<'_>) {
         let is_constexpr = self.file.text(statement).starts_with("if constexpr");
         if let Some(condition) = condition_of(statement).filter(|_| !is_constexpr && self.function_synchronises) {
@@ -313,7 +314,7 @@ impl Rules<'_, '_> {
     }
 }
 
-/// Evaluates `first` before a node. `last` follows if the node is a whole statement.
+/// Insertions that evaluate `first` before a node, and `last` after it if the node is a whole statement.
 fn around(node: Node<'_>, first: &str, last: &str) -> Wrap {
     match (node.kind(), statement_of(node).unwrap_or(node)) {
         ("declaration", _) => wrap(node.byte_range(), format!("{first}; "), format!(" {last};")),

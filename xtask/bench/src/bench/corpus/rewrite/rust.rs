@@ -1,4 +1,4 @@
-//! The operators for Rust. The inserted code calls `benches/corpus/runtime/mutants.rs`.
+//! The mutation operators for Rust. The inserted code calls `benches/corpus/runtime/mutants.rs`.
 //!
 //! Safe Rust cannot use data without its lock, so `nolock` does not apply. Nor does `swap`, which needs the outer mutex at the
 //! inner lock. Tests in the source files are left unchanged.
@@ -128,14 +128,15 @@ fn in_halves(file: &File<'_>, call: &Call<'_>) -> Option<String> {
     ))
 }
 
-/// A variable that is declared as `let mut NAME = ….lock()…;`.
+/// A lock guard: a variable that is declared as `let mut NAME = ….lock()…;`.
 struct Guard<'a> {
     name: &'a str,
     lock: String,
 }
 
 impl<'a> Guard<'a> {
-    /// The latest guard that is declared before a node, in one of the blocks around it. A closure cannot drop a guard that it borrows.
+    /// The latest lock guard that is declared before a node, in one of the blocks around it. The search stops at a closure, which cannot
+    /// drop a guard that it borrows.
     fn before(file: &File<'a>, node: Node<'_>) -> Option<Guard<'a>> {
         let around = ancestors(node).take_while(|outer| outer.kind() != "closure_expression");
         let blocks = around.filter(|outer| outer.kind() == "block");

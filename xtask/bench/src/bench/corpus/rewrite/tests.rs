@@ -39,7 +39,7 @@ fn outputs(language: &str, file: &str, source: &str, build: &str) -> Vec<String>
     [vec![usual], changed].concat()
 }
 
-/// The program defines the functions of pthreads itself. A capital letter is a lock, and the small one its unlock.
+/// A C program that defines the pthread functions itself, to print each call. A capital letter is a lock, and the small one its unlock.
 const C: &str = r#"int putchar(int);
 #undef pthread_mutex_lock
 #undef pthread_mutex_unlock
