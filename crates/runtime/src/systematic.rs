@@ -30,7 +30,7 @@ static STATE: Held<Option<State>> = Held::new(None);
 /// Events are being logged.
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The start-up is over.
+/// Begins to follow the script and to log events. Called at the end of the start-up.
 pub fn start(script: &'static Script, aim_order: AimOrder) {
     *STATE.borrow_mut() = Some(State::new(script, aim_order));
     IS_ON.set(true);
@@ -63,44 +63,44 @@ fn conclude() {
     }
 }
 
-/// The thread's next scheduling point is that of this operation.
+/// Notes what the intercepted call at the thread's next scheduling point is going to do.
 #[inline]
 pub fn intends(t: &Thread, intent: Intent) {
     with_state!(state => state.intends(t, intent));
 }
 
-/// The thread is about to make this atomic operation.
+/// Announces the atomic operation that the thread is about to make as its next event.
 #[inline]
 pub fn reaches(t: &Thread, site: &Site, address: u64, len: u64) {
     with_state!(state => state.reaches(t, site, address, len));
 }
 
-/// The thread's next scheduling point is that of a call that reads or writes the part of the C library's state at this address.
+/// Announces the thread's next event: a library call that reads or writes the part of the C library's state at this address.
 #[inline]
 pub fn calls(t: &Thread, address: u64, writes: bool) {
     with_state!(state => state.calls(t, address, writes));
 }
 
-/// The thread is about to make a weak compare-exchange.
+/// Called before the thread makes a weak compare-exchange, so that the script can make it fail spuriously.
 #[inline]
 pub fn weak_exchange(t: &Thread) {
     with_state!(state => state.weak_exchange(t));
 }
 
-/// The thread's compare-exchange did or did not write.
+/// Logs whether the thread's compare-exchange succeeded.
 #[inline]
 pub fn exchanged(t: &Thread, success: bool) {
     with_state!(state => state.exchanged(t.id, success));
 }
 
-/// The thread makes a fence: a statement of this kind, or else a futex call.
+/// Logs a fence of the thread. `kind` is that of the fence's statement, or `None` if the fence is a futex call.
 #[inline]
 pub fn fence(thread: ThreadId, order: MemoryOrder, kind: Option<SiteKind>) {
     with_state!(state => table::thread(thread).map(|t| state.fence(t, order, kind)));
 }
 
-/// The thread's atomic operation, whose instruction may still be to come, is also a full fence. If that is only because its variable
-/// seems to be a dummy, the fence has the operation's key.
+/// Logs that the thread's atomic operation, whose instruction may not have executed yet, is also a full fence. With `is_dummy`, it is one
+/// only because its variable seems to be a dummy, and the fence gets the operation's key.
 #[inline]
 pub fn implied_fence(thread: ThreadId, is_dummy: bool) {
     with_state!(state => {
@@ -110,13 +110,13 @@ pub fn implied_fence(thread: ThreadId, is_dummy: bool) {
     });
 }
 
-/// The thread finds that this once control has been run, and has no scheduling point.
+/// Logs that the thread finds this once control already completed. There is no scheduling point for that.
 #[inline]
 pub fn passes_once(t: &Thread, address: u64) {
     with_state!(state => state.passes_once(t.id, address));
 }
 
-/// The thread has reached a scheduling point.
+/// Called when the thread reaches a scheduling point. Derives its pending event from the operation `next`.
 #[inline]
 pub fn arrives(t: &Thread, next: &Operation) {
     with_state!(state => {
@@ -127,13 +127,13 @@ pub fn arrives(t: &Thread, next: &Operation) {
     });
 }
 
-/// The thread's futex word has changed, so the wait that the script has decided about does not begin.
+/// Cancels the script's choices (timeout, spurious wake-up) for a futex wait that does not begin, because the futex word has changed.
 #[inline]
 pub fn skips_wait(t: &Thread) {
     with_state!(state => (state.of(t.id).expires, crate::detect::weak::scripted(t.id).is_spurious) = (false, false));
 }
 
-/// The wait that the script lets expire has too distant a deadline.
+/// Notes that the wait which the script wants to time out cannot, because its deadline is too distant.
 #[inline]
 pub fn cannot_expire(t: &Thread) {
     with_state!(state => (state.of(t.id).expires, state.log.has_long_timeout) = (false, true));
@@ -145,13 +145,13 @@ pub fn expires(t: &Thread) -> bool {
     with_state!(state => state.of(t.id).expires).unwrap_or(false)
 }
 
-/// The thread begins the wait that its record names.
+/// Called when the thread begins the wait in its `wait` field. Sets the pending event that ends the wait.
 #[inline]
 pub fn waits(t: &Thread) {
     with_state!(state => state.waits(t));
 }
 
-/// The thread ends.
+/// Logs the end of the thread.
 #[inline]
 pub fn ends(t: &Thread) {
     with_state!(state => state.add(t.id, 0, Timing::Eager, Action::Local));
@@ -163,7 +163,7 @@ pub fn pick(question: &Question<'_>) -> Option<ThreadId> {
     with_state!(state => state.pick(question)).flatten()
 }
 
-/// This memory is about to hold other objects.
+/// Forgets the locations in this memory range, which is about to hold other objects.
 #[inline]
 pub fn forget(address: u64, len: u64) {
     with_state!(state => {
@@ -172,7 +172,7 @@ pub fn forget(address: u64, len: u64) {
     });
 }
 
-/// Something happens that the log cannot describe. The run ends at its next event.
+/// Marks the log as cut, because something happens that it cannot describe. The run ends at its next event.
 #[inline]
 pub fn give_up(obstacle: Obstacle) {
     if IS_ON.get() {
@@ -187,12 +187,12 @@ fn note_obstacle(obstacle: Obstacle) {
     }
 }
 
-/// Whether the run ends because its log does.
+/// Whether the run ends early because its event log was cut, or because a probe has got its answer.
 pub fn was_cut() -> bool {
     STATE.some_mut().is_some_and(|state| state.is_over())
 }
 
-/// The run ends.
+/// Completes the event log and writes it to the records, at the end of the run.
 pub fn finish(how: EndKind) {
     IS_ON.set(false);
     if let Some(mut state) = STATE.borrow_mut().take() {

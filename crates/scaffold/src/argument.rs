@@ -1,15 +1,15 @@
-//! Writes the arguments of a call.
+//! Generates the source text for the arguments of a call in a generated test.
 
 use crate::catalog::Catalog;
 use crate::constructor::CAPACITY;
 use crate::instance::{Instance, Method};
 use crate::signature::{Bound, Function, Receiver, Type, has_word, is_standard};
 
-/// The longest tuple that is an `Argument`.
+/// The maximum number of values that one operation can take: the length of the longest tuple that implements `Argument`.
 const MAX_VARIABLES: usize = 4;
 /// A `usize` with one of these words in its name counts from 0, whereas the integers of a scenario begin at 1.
 const INDEX_WORDS: &[&str] = &["i", "id", "idx", "index", "key", "pos", "position", "slot"];
-/// A time limits how long a call waits if its name, or that of the method, has one of these words.
+/// A duration or instant is taken for a timeout if its name, or that of the method, has one of these words.
 const TIMEOUT_WORDS: &[&str] = &["timeout", "deadline", "wait", "for", "until"];
 
 pub struct Filler<'a> {
@@ -18,9 +18,9 @@ pub struct Filler<'a> {
     receiver: Option<(&'a str, &'a [Method])>,
     /// The names and types of the values that a scenario provides.
     variables: Vec<(String, String)>,
-    /// Whether the closures and futures that it writes give `Err` or `None`.
+    /// Whether the generated closures and futures return `Err` or `None`.
     pub fails: bool,
-    /// Whether it has written one that could.
+    /// Whether a closure or future has been generated that could return `Err` or `None`.
     pub is_fallible: bool,
 }
 
@@ -29,7 +29,7 @@ pub fn is_time(name: &str, input: &Type) -> bool {
     matches!(input.standard(), Some(("Duration" | "Instant", _))) || (name == "timeout" && *input == Type::Other)
 }
 
-/// A short limit for a wait. Other times, such as the lifetime of a cache's entry, would change the results of later calls.
+/// The expression for a short timeout. Other times, such as the lifetime of a cache entry, are an error: they would change later results.
 fn timeout(function: &Function, name: &str, input: &Type) -> Result<&'static str, &'static str> {
     if !function.has_word(TIMEOUT_WORDS) && !has_word(name, TIMEOUT_WORDS) {
         return Err("its result depends on the time");
@@ -60,7 +60,8 @@ impl<'a> Filler<'a> {
         }
     }
 
-    /// The second parameter of an operation's closure, if it needs one.
+    /// The pattern and type of the second parameter of an operation's closure, which receives the scenario's values. `None` if it needs
+    /// none.
     pub fn pattern(&self) -> Option<String> {
         let (names, types): (Vec<_>, Vec<_>) = self.variables.iter().cloned().unzip();
         match names.len() {
@@ -70,7 +71,7 @@ impl<'a> Filler<'a> {
         }
     }
 
-    /// The arguments of a method, separated by commas; or the reason why there are none.
+    /// The source text of a method's arguments, separated by commas, or the reason why they cannot be generated.
     pub fn fill_method(&mut self, function: &Function) -> Result<String, String> {
         let mut arguments = Vec::new();
         for (name, input) in function.arguments() {
@@ -92,7 +93,7 @@ impl<'a> Filler<'a> {
         }
     }
 
-    /// One argument, or the reason why there is none.
+    /// The source text of one argument, or the reason why it cannot be generated.
     pub fn fill_one(&mut self, name: &str, input: &Type) -> Result<String, String> {
         self.fill(name, input)
             .ok_or_else(|| format!("no value is known for `{name}`"))
@@ -164,7 +165,7 @@ impl<'a> Filler<'a> {
         })
     }
 
-    /// A borrowed argument that the receiver provides, such as the guard of an epoch.
+    /// A call on the receiver that provides a borrowed argument of this type, such as the guard of an epoch.
     fn made_by_receiver(&self, wanted: &Type) -> Option<String> {
         let (receiver, methods) = self.receiver?;
         let is_wanted = |output: &Type| match wanted {
@@ -190,7 +191,7 @@ impl<'a> Filler<'a> {
         }
     }
 
-    /// What a closure or a future gives.
+    /// The expression that a generated closure or future returns.
     fn outcome(&mut self, output: &Type) -> Option<String> {
         let failure = match output.standard() {
             Some(("Option", _)) => "None",

@@ -122,15 +122,16 @@ struct Expansion {
 }
 
 impl Span {
-    /// The span of a call in a chain may begin with the whole chain, so its end identifies the call.
+    /// The line of an error, outside any macro expansion. It is the span's last line, since a call's span may begin with its whole call
+    /// chain.
     fn line(&self) -> usize {
         self.expansion.as_ref().map_or(self.line_end, |outer| outer.span.line())
     }
 }
 
-/// An error in the test.
+/// A compiler error in the generated test.
 pub struct CompileError {
-    /// The first line is 1.
+    /// The line of the error, counted from 1.
     pub line: usize,
     pub message: String,
 }
@@ -145,9 +146,9 @@ pub struct Compiled {
 
 /// The result of checking the package and its dependencies.
 pub struct Build {
-    /// By package id.
+    /// How each library was compiled, by package id.
     pub libraries: HashMap<String, Compiled>,
-    /// The messages, if something did not compile.
+    /// The error messages, if something did not compile.
     pub failure: Option<String>,
 }
 
@@ -187,7 +188,7 @@ fn messages(output: &Output) -> impl Iterator<Item = Message> {
     lines.filter_map(|line| serde_json::from_slice(line).ok())
 }
 
-/// The compiler's errors, or else cargo's.
+/// The error text of a failed cargo command: the compiler's first three errors, followed by cargo's standard error. `None` on success.
 fn failure(output: &Output) -> Option<String> {
     let errors = messages(output).filter_map(|message| match message {
         Message::Diagnostic { message, .. } if message.level == "error" => message.rendered,
@@ -258,7 +259,7 @@ impl Project {
             .filter_map(|edge| Some((&*edge.name, self.package_of(&edge.pkg)?)))
     }
 
-    /// The name and the file of a test target that does not exist yet.
+    /// Chooses a name and a file for a new test target, such that neither exists yet.
     pub fn unused_test(&self, stem: &str) -> (String, PathBuf) {
         let (package, mut name, mut number) = (self.package(), format!("{stem}_concurrent"), 1);
         loop {
@@ -277,7 +278,7 @@ impl Project {
         command.output().map_err(|error| Error::command("cargo check", error))
     }
 
-    /// Checks all that a test depends on. It is no error yet if something fails, since that may be another test.
+    /// Runs `cargo check` on everything that a test depends on. A compile failure is not an error yet, since it may be in another test.
     pub fn check_libraries(&self) -> Result<Build, Error> {
         let mut arguments = vec!["--tests", "--keep-going"];
         arguments.extend(self.package().library().map(|_| "--lib"));
@@ -324,7 +325,7 @@ impl Project {
         })
     }
 
-    /// The errors in this test. There are none if it compiles.
+    /// The compiler errors in the test target with this name. There are none if it compiles.
     pub fn check_test(&self, name: &str) -> Result<Vec<CompileError>, Error> {
         let output = self.check(&["--test", name])?;
         let errors = messages(&output).filter_map(|message| match message {

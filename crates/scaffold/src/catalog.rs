@@ -1,4 +1,4 @@
-//! The items of the crates that a type involves. A crate is documented when it is first needed.
+//! A catalog of the items of the crates that a type involves. rustdoc runs on each crate when it is first needed.
 
 use crate::Error;
 use crate::cargo::{Build, Package, Project};
@@ -55,7 +55,8 @@ impl<'a> Catalog<'a> {
         Ok(())
     }
 
-    /// Documents the crate that defines `key`. Of several versions, it takes the nearest to the crates that are documented.
+    /// Runs rustdoc on the crate that defines `key`. Of several versions, takes the nearest dependency of the crates that are already
+    /// documented.
     fn document_crate_of(&self, key: &Key) {
         let mut queue: VecDeque<_> = self
             .documented
@@ -76,7 +77,7 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// A type, a trait or a free function.
+    /// Looks up a type, a trait or a free function, and first runs rustdoc on its crate if necessary.
     pub fn item(&self, key: &Key) -> Option<Rc<Item>> {
         if !self.items.borrow().contains_key(key) {
             self.document_crate_of(key);

@@ -8,12 +8,12 @@ use std::{fs, io};
 pub struct Changes {
     /// The original content of each file, or `None` if it did not exist.
     files: Vec<(PathBuf, Option<Vec<u8>>)>,
-    /// New directories, parents first.
+    /// The directories that were created, parents first.
     directories: Vec<PathBuf>,
 }
 
 impl Changes {
-    /// Saves a file that is about to change.
+    /// Saves the original content of a file that is about to change, so that the change can be undone.
     pub fn save(&mut self, path: &Path) -> Result<(), Error> {
         if self.files.iter().all(|(saved, _)| saved != path) {
             let original = match fs::read(path) {

@@ -1,4 +1,4 @@
-//! Chooses generic arguments, and finds the expressions that make the type.
+//! Chooses generic arguments, and finds the expressions that construct the type under test.
 
 use crate::argument::Filler;
 use crate::catalog::Catalog;
@@ -7,7 +7,7 @@ use crate::lookup::Subject;
 use crate::rustdoc::{Definition, Item};
 use crate::signature::{Bindings, Function, Implementation, KEY_TRAITS, Key, NOT_VALUES, Parameter, Type, has_word};
 
-/// Small enough for a scenario to fill a structure.
+/// The capacity passed to constructors. It is small enough for a scenario to fill the data structure.
 pub const CAPACITY: &str = "2";
 const PAYLOAD_TRAITS: &[&str] = &[
     "Send",
@@ -24,17 +24,17 @@ const PAYLOAD_TRAITS: &[&str] = &[
     "Hash",
     "Any",
 ];
-/// The names of functions, the best first. A bounded channel has more states than an unbounded one.
+/// The preferred names of constructors, the best first. A bounded channel has more states than an unbounded one.
 const PREFERRED: &[&str] = &["new", "bounded", "channel", "unbounded", "default", "with_capacity"];
 
 /// A `usize` with one of these words in its name is a capacity.
 const CAPACITY_WORDS: &[&str] = &["bound", "buffer", "cap", "capacity", "len", "limit", "permits", "size"];
 
-/// A function that makes the type, or a pair of handles.
+/// A function that constructs the type under test, or a pair of handles such as the ends of a channel.
 #[derive(Clone)]
 pub struct Constructor {
     pub name: String,
-    /// The type of which it is an associated function.
+    /// The type of which this constructor is an associated function, if it is one.
     pub owner: Option<Key>,
     /// The function's path, with generic arguments.
     pub callee: String,
@@ -42,15 +42,15 @@ pub struct Constructor {
     pub arguments: Result<Vec<String>, String>,
     /// The index of the argument that is a capacity.
     pub capacity: Option<usize>,
-    /// Whether it returns an `Option` or a `Result`.
+    /// Whether the constructor returns an `Option` or a `Result`.
     pub is_fallible: bool,
-    /// The `Arc` or `Box` around the output.
+    /// The name of the smart pointer (`Arc` or `Box`) in which the constructor returns its output, if any.
     pub pointer: Option<String>,
     /// The type to test, or a tuple of two handles.
     pub output: Type,
     /// The type that was chosen for values: a payload or a number.
     pub value: Type,
-    /// The lowest is the best. A function without a rank makes a pair of other types, and is only named in a comment.
+    /// The constructor's sort key; the lowest is the best. `None` if it makes a pair of other types, and is only named in a comment.
     rank: Option<[usize; 3]>,
 }
 
@@ -59,7 +59,7 @@ impl Constructor {
         matches!(self.output, Type::Tuple(_))
     }
 
-    /// The call with this capacity, or the reason why there is none.
+    /// The source text of a call with this capacity, or the reason why the constructor cannot be called.
     pub fn call(&self, capacity: &str) -> Result<String, String> {
         let mut arguments = self.arguments.clone()?;
         if let Some(index) = self.capacity {
@@ -77,14 +77,14 @@ fn capacity_index(function: &Function) -> Option<usize> {
     function.inputs.iter().position(is_capacity)
 }
 
-/// The preferred names come first, and then those that contain one, such as `bounded_async`.
+/// Ranks a constructor by its name, lowest first: the `PREFERRED` names, and then names that contain one, such as `bounded_async`.
 fn name_rank(function: &Function) -> usize {
     let exact = PREFERRED.iter().map(|name| *name == function.name);
     let partial = PREFERRED.iter().map(|name| function.has_word(&[name]));
     exact.chain(partial).take_while(|matches| !matches).count()
 }
 
-/// `value` where the bounds allow it, `u8` for keys. Parameters with defaults are left to them.
+/// Chooses generic arguments: `value` where the bounds allow it, and `u8` for keys. Parameters with defaults keep them.
 fn choose(parameters: &[Parameter], value: &Type) -> Vec<Type> {
     let open: Vec<_> = parameters
         .iter()
@@ -118,7 +118,7 @@ fn turbofish(arguments: &[Type]) -> String {
     }
 }
 
-/// The parameters of a type, with those bounds of its inherent blocks that decide between a key, a number and a payload.
+/// The generic parameters of a type, with those bounds of its inherent `impl` blocks that decide between a key, a number and a payload.
 fn bounded_parameters(definition: &Definition) -> Vec<Parameter> {
     let mut parameters = definition.parameters.clone();
     // A value of `()` would hide races and double drops, so that default counts only if some methods need it.
@@ -156,7 +156,7 @@ fn bounded_parameters(definition: &Definition) -> Vec<Parameter> {
 struct Search<'a, 'b> {
     catalog: &'b Catalog<'b>,
     subject: &'a Subject,
-    /// The subject with aliases resolved.
+    /// The type under test, with aliases resolved.
     wanted: Type,
     found: Vec<Constructor>,
 }
@@ -275,7 +275,7 @@ impl Search<'_, '_> {
     }
 }
 
-/// All constructors, the best first. Each is there twice: with payloads, and later with numbers in their place.
+/// All constructors of the type under test, the best first. Each appears twice: with payloads as values, and later with numbers.
 pub fn all(catalog: &Catalog, subject: &Subject) -> Vec<Constructor> {
     let Some(instance) = Instance::of(catalog, &Type::Named(subject.key.clone(), Vec::new())) else {
         return Vec::new();
@@ -294,7 +294,7 @@ pub fn all(catalog: &Catalog, subject: &Subject) -> Vec<Constructor> {
     search.found
 }
 
-/// Those with which a test can begin, each with its call.
+/// The constructors with which a test can begin, each with the source text of its call.
 pub fn candidates(all: &[Constructor]) -> Vec<(&Constructor, String)> {
     let mut seen = std::collections::HashSet::new();
     all.iter()

@@ -1,9 +1,9 @@
 //! The start-up of a run: everything before the program creates its first thread or process.
 //!
-//! One thread has nothing to decide and nobody to race with, so the start-up runs under `fifo`, records no switches,
-//! has no scheduling points at targets and watches no granules. It is therefore the same for all plans that have the
-//! same [`start_up_plan`](deadheat_wire::server::start_up_plan), and their runs can be forked at its end
-//! ([`checkpoint`]). Whatever depends on a field that function clears must be set up in [`end`], not before.
+//! A single thread needs no scheduling and cannot race, so the start-up runs under `fifo`, records no switches, has no scheduling points at
+//! targets and watches no granules. It is therefore the same for all plans that have the same
+//! [`start_up_plan`](deadheat_wire::server::start_up_plan), and their runs can be forked at its end ([`checkpoint`]). Whatever depends on a
+//! field that `start_up_plan` clears must be set up in [`end`], not before.
 //!
 //! Targets still report uses of freed blocks during the start-up, for programs that never create a thread.
 
@@ -17,7 +17,7 @@ use crate::site;
 use crate::thread::{Thread, table};
 use deadheat_model::ThreadId;
 
-/// The constructors have run, or the start-up ends among them. The tests of an executable can share everything up to here.
+/// Called after the constructors, or earlier if the start-up ends in one. Takes the snapshot that the tests of an executable can share.
 pub fn before_main() {
     if worker::take_shared_snapshot() {
         start::replace_plan(b"");
@@ -27,7 +27,7 @@ pub fn before_main() {
     }
 }
 
-/// The running thread is about to create a thread.
+/// Called before the running thread creates a thread. The first such call ends the start-up, and is where a checkpoint forks its runs.
 #[inline]
 pub fn before_thread(t: &Thread) {
     if settings::in_start_up() {
@@ -44,7 +44,7 @@ pub fn before_thread(t: &Thread) {
     }
 }
 
-/// A generated test is about to read its request, in which the runs of a checkpoint differ.
+/// Called before a generated test reads its request. A checkpoint forks its runs here at the latest, since their requests differ.
 pub fn before_request(t: &Thread) {
     if settings::in_start_up() {
         before_main();

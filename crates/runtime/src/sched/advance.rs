@@ -1,8 +1,8 @@
-//! Tells threads that meet by polling, and get on with their work, from a livelock.
+//! Distinguishes threads that synchronise by polling, and make progress, from a livelock.
 //!
-//! Such threads yield or sleep in every round, and a schedule may make each round thousands of times longer than it was in the
-//! baseline. So neither the number of yields nor the virtual time shows that they are stuck. What shows that they are not is that
-//! a thread [advances](deadheat_schedule::SpinDetector::advanced), and that restarts both counts.
+//! Such threads yield or sleep in every round, and a schedule may make each round thousands of times longer than under the default
+//! schedule. So neither the number of yields nor the virtual time shows that they are stuck. A thread that
+//! [advances](deadheat_schedule::SpinDetector::advanced) shows that they are not stuck, and restarts both counts.
 //!
 //! The threads of a livelock may see each other's changes too, but they do so for ever. A program has no more rounds than its
 //! baseline run had scheduling points, so only that many advances count for each thread.
@@ -14,15 +14,15 @@ use crate::thread::{Thread, table};
 use core::cell::Cell;
 use deadheat_wire::extension::Ending;
 
-/// The advances of all threads so far.
+/// The number of times so far that any thread's polling has succeeded and counted as progress.
 static ADVANCES: Shared<Cell<u64>> = Shared::cell(0);
 
-/// The run begins, or gets other bounds.
+/// Resets the count of successful polls. Called when the run begins or gets new hang limits.
 pub fn start() {
     ADVANCES.set(0);
 }
 
-/// Takes note if the thread has advanced since the last call. Returns whether that counts as progress.
+/// Checks whether the thread's polling has succeeded since the last call. Returns whether it has, and that counts as progress.
 #[inline]
 pub fn note(t: &Thread) -> bool {
     t.has_advanced.take() && counts()

@@ -4,7 +4,7 @@ use crate::base::real::real;
 use crate::thread::Thread;
 use libc::{c_int, pthread_t};
 
-/// A cancellation point: does not return if the thread is to go.
+/// A cancellation point. Does not return if the thread has been cancelled and has cancellation enabled.
 pub fn test(t: &Thread) {
     if t.cancelled.get() && !t.uncancellable.get() {
         t.cancelled.set(false);
@@ -13,7 +13,7 @@ pub fn test(t: &Thread) {
     }
 }
 
-/// The thread, which may be cancelled anywhere and was, has its turn: does not return unless it has disabled that.
+/// Delivers an asynchronous cancellation once the thread is scheduled. Returns only if the thread has disabled cancellation.
 #[cold]
 pub fn arrives(t: &Thread) {
     t.cancel_due.set(false);

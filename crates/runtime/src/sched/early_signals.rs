@@ -1,4 +1,4 @@
-//! Lets asynchronous signals arrive where they do most harm, in the runs whose plan asks for that.
+//! Delivers asynchronous signals at the points where they most likely cause a failure, in the runs whose plan asks for that.
 //!
 //! A timer may expire at any point of a slow thread.
 //! So the first time that a thread takes each lock, or waits at each object, a near timer expires. A thread that has taken a lock also
@@ -12,12 +12,12 @@ use crate::thread::{Thread, table};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
-/// The most timers that expire early in one run.
+/// The maximum number of timers that expire early in one run.
 const MAX_PLACES: usize = 64;
-/// A timer that has longer to go is a watchdog, and never expires early. So does none once the run has skipped as much.
+/// A timer with more time left than this is taken for a watchdog, and never expires early. Nor does any once the run has skipped this much.
 const NEAR_NS: u64 = 2_000_000_000;
 
-/// The threads and objects at which a timer has expired.
+/// The pairs of a thread and an object's address at which a timer has already expired early.
 static PLACES: Held<Vec<(ThreadId, u64)>> = Held::new(Vec::new());
 
 /// Whether the plan asks for early signals.
@@ -31,7 +31,7 @@ pub fn has_near_timer() -> bool {
     signals::may_come() && timers::signal_deadline().saturating_sub(clock::now()) <= NEAR_NS
 }
 
-/// Lets the nearest timer expire, unless one has at this object before. The time until then is a stall.
+/// Makes the nearest timer expire now, unless one already has for this thread and object. The skipped time counts as a stall.
 #[cold]
 pub fn expire_timer(t: &Thread, object: u64) {
     let (stalls, place) = (&scheduler().stalls, (t.id, object));
@@ -48,7 +48,7 @@ pub fn expire_timer(t: &Thread, object: u64) {
     signals::collect();
 }
 
-/// The thread has taken this lock.
+/// Called after the thread has taken this lock. Makes a near timer expire, and delivers pending signals inside the critical section.
 #[cold]
 pub fn in_critical_section(t: &Thread, lock: u64) {
     expire_timer(t, lock);

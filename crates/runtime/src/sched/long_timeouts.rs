@@ -1,4 +1,4 @@
-//! Notices the timeouts that end a second or more in which every thread has waited.
+//! Detects timeouts that expire after all threads have been waiting for a second or more.
 //!
 //! Such a timeout may hide a lost wake-up, if a signal came shortly before the wait and woke nobody. The tool decides that by
 //! comparing runs, and then repeats the run with a plan that ends it as a deadlock.
@@ -12,26 +12,26 @@ use core::cell::Cell;
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{LongTimeout, Record};
 
-/// A second, less the time that a thread works between reading the clock and waiting.
+/// The idle time from which a timeout counts as long: one second, less the time that a thread works between reading the clock and waiting.
 const LONG_NS: u64 = 990_000_000;
 
-/// The latest signals that have woken nobody, by a hash of their address.
+/// The latest signals of condition variables and futexes that woke no thread, as (address, signaller), indexed by a hash of the address.
 static MISSED: Shared<[Cell<(u64, ThreadId)>; 64]> = Shared([const { Cell::new((0, ThreadId::MAIN)) }; 64]);
-/// Whether a record is written for a timeout without a missed signal, and for one with it.
+/// Whether a long timeout has already been recorded: at index 0 one without a missed signal, at index 1 one with.
 static IS_RECORDED: Shared<[Cell<bool>; 2]> = Shared([const { Cell::new(false) }; 2]);
 
 fn slot(address: u64) -> &'static Cell<(u64, ThreadId)> {
     &MISSED[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - MISSED.len().ilog2())) as usize]
 }
 
-/// The thread has signalled the condition variable or futex at this address, and no thread was waiting.
+/// Notes that the thread has signalled the condition variable or futex at this address while no thread was waiting.
 pub fn signal_missed(t: &Thread, address: u64) {
     if table::live() > 1 {
         slot(address).set((address, t.id));
     }
 }
 
-/// A wait at this address has ended, so its thread can look at whatever an earlier signal announced.
+/// Forgets a missed signal at this address when a wait there ends, since the waiter can now see whatever that signal announced.
 pub fn wait_ended(address: u64) {
     slot(address).update(|missed| if missed.0 == address { (0, missed.1) } else { missed });
 }
@@ -46,7 +46,8 @@ fn is_sleeping() -> bool {
     chain.take(table::live()).any(|t| t.wait.get() == Wait::Sleep)
 }
 
-/// Every thread waits, and time is about to jump to this deadline. Returns whether the plan wants a deadlock instead.
+/// Called when all threads wait and time is about to jump to `deadline`. Records a long timeout, and returns whether the plan wants the run
+/// to end as a deadlock instead.
 pub fn ends_run(deadline: u64) -> bool {
     let idle_ns = deadline.saturating_sub(clock::now());
     if idle_ns < LONG_NS || is_sleeping() {

@@ -5,7 +5,7 @@ use deadheat_model::ThreadId;
 use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Search, Turn};
 use deadheat_wire::plan::{Mode, Plan, Policy, Side};
 
-/// Whether each process follows a schedule of its own.
+/// Whether the plan's policy follows a recorded schedule, of which each process has its own.
 pub fn is_recorded(plan: &Plan) -> bool {
     match &plan.policy {
         Policy::Replay { .. } | Policy::Deviations { .. } => true,
@@ -14,13 +14,13 @@ pub fn is_recorded(plan: &Plan) -> bool {
     }
 }
 
-/// The policy of a child process that begins with this thread, if it is not to go on by its parent's.
+/// The policy of a child process whose first thread is `first`. `None` if the child continues with its parent's policy.
 pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
     let plan = plan().filter(|plan| is_recorded(plan) || matches!(plan.policy, Policy::Search(_)))?;
     Some(policy(plan, first))
 }
 
-/// The plan's policy for this process, in which this thread has the turn.
+/// Creates the plan's scheduling policy for this process. `first` is the thread that holds the scheduler token.
 pub fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
     policy_of(plan, &plan.policy, first)
 }

@@ -12,9 +12,9 @@ use deadheat_model::Operation;
 pub enum Gate {
     /// The call will not block.
     Open,
-    /// A signal came and its handler does not restart calls.
+    /// A signal interrupted the wait, and its handler does not restart calls.
     Interrupted,
-    /// The socket's own time-out ran out.
+    /// The socket's own timeout (`SO_RCVTIMEO` or `SO_SNDTIMEO`) expired.
     TimedOut,
 }
 

@@ -12,17 +12,17 @@ use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 use deadheat_wire::extension::Ending;
 
-/// The loop must have this many times the scheduling points of a baseline run, and [`LEAST_OPERATIONS`].
+/// To count as a hang, a loop needs this many times the scheduling points of a default-schedule run, and at least [`LEAST_OPERATIONS`].
 const BASELINE_RUNS: u64 = 50;
 const LEAST_OPERATIONS: u64 = 1 << 16;
-/// A thread that can run has not starved if it has had this many scheduling points.
+/// A runnable thread does not count as starved if it has passed this many scheduling points since the last check.
 const FAIR_POINTS: u64 = 1 << 10;
 
-/// The part of the run since the last look.
+/// The part of the run since the last check for a runaway loop.
 struct Window {
-    /// The operations before it, other than accesses and back edges.
+    /// The number of operations before this window began, not counting plain accesses and loop back edges.
     operations: u64,
-    /// The scheduling points of each thread before it, in the order of the threads.
+    /// The number of scheduling points that each thread had passed when this window began, in thread order.
     points: Vec<(ThreadId, u64)>,
     has_read_clock: bool,
 }
@@ -33,12 +33,12 @@ static WINDOW: Held<Window> = Held::new(Window {
     has_read_clock: false,
 });
 
-/// The program reads a clock, so its loop may have a deadline.
+/// Notes that the program reads a clock. Its loop may then have a deadline, so it is not called a hang.
 pub fn note_clock_read() {
     WINDOW.borrow_mut().has_read_clock = true;
 }
 
-/// Begins a new window. Returns the operations of the last one if they show a hang.
+/// Checks for a runaway loop, and starts a new observation window. Returns the last window's number of operations if it shows a hang.
 pub fn look() -> Option<u64> {
     let (s, now) = (scheduler(), clock::now());
     let operations = s.step.get().saturating_sub(s.plain_steps.get());

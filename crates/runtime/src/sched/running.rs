@@ -1,11 +1,11 @@
-//! The thread that holds the token, with the scheduling points that it has passed accounted for.
+//! Access to the thread that holds the scheduler token. First accounts for the scheduling points that it has passed on a fast path.
 
 use crate::events;
 use crate::thread::Thread;
 use crate::thread::table::me_unsettled;
 use deadheat_model::ThreadId;
 
-/// This thread's record if the run is controlled and the thread holds the token.
+/// The calling thread's record, if the run is controlled and the thread holds the scheduler token.
 #[inline(always)]
 pub fn me() -> Option<&'static Thread> {
     let t = me_with_locks()?;
@@ -13,7 +13,7 @@ pub fn me() -> Option<&'static Thread> {
     Some(t)
 }
 
-/// As [`me`], for what depends on the locks held, but not on the number of scheduling points.
+/// Like [`me`], but brings only the thread's held locks up to date. For callers that do not depend on the number of scheduling points.
 #[inline(always)]
 pub fn me_with_locks() -> Option<&'static Thread> {
     let t = me_unsettled()?;
@@ -21,12 +21,12 @@ pub fn me_with_locks() -> Option<&'static Thread> {
     Some(t)
 }
 
-/// Number of the thread that calls.
+/// The id of the calling thread, or that of the main thread if the caller is not controlled.
 pub fn current() -> ThreadId {
     me().map_or(ThreadId::MAIN, |t| t.id)
 }
 
-/// Whether this thread is under control and holds the token.
+/// Whether the calling thread is controlled and holds the scheduler token.
 #[inline(always)]
 pub fn running() -> bool {
     me().is_some()

@@ -1,4 +1,4 @@
-//! The runtime's side of the policy `search`: reports operations with their locations, and records the result.
+//! The runtime's side of the `search` policy: reports operations with their locations (hashes of call stacks), and records the result.
 
 use crate::base::held::{Held, Shared};
 use crate::base::report;
@@ -12,26 +12,27 @@ use deadheat_model::{MemoryOrder, ObjectKind, Operation};
 use deadheat_schedule::Touch;
 use deadheat_wire::record::Record;
 
-/// Stack frames that make a location.
+/// The number of innermost stack frames that identify an operation's location. 0 if the run observes no edges.
 static FRAMES: Shared<Cell<usize>> = Shared::cell(0);
-/// Locations by the number of their stack; 0 until computed.
+/// The location (a hash of the stack) for each stack number; 0 until computed.
 static LOCATIONS: Held<Vec<u64>> = Held::new(Vec::new());
 
-/// A location is hot for a thread after this many operations, of which so many are its own.
+/// A location is hot for a thread after `HOT` operations there in total, if at least `OWN` were made by that thread.
 const HOT: u32 = 1024;
 const OWN: u32 = 16;
-/// The operations that the search has seen at each location, by the number of its stack.
+/// The number of operations that the search has seen at each location, indexed by stack number.
 static SEEN: Held<Vec<u32>> = Held::new(Vec::new());
-/// The latest operations at other locations, by a hash of their objects: the object, 15 bits of the thread, and whether it wrote.
+/// The latest operations at locations that are not hot, indexed by a hash of their object. Each packs the object, 15 bits of the thread's
+/// id, and whether it wrote.
 static COLD: Shared<[Cell<u64>; 1024]> = Shared([const { Cell::new(0) }; 1024]);
 
-/// The location that was computed last.
+/// The location (stack hash) of the operation for which one was computed last.
 static LAST: Shared<Cell<Option<u64>>> = Shared::cell(None);
 
-/// The ordering of the atomic operation that was reached last.
+/// The memory ordering of the atomic operation that was reached last.
 static ORDER: Shared<Cell<MemoryOrder>> = Shared::cell(MemoryOrder::Relaxed);
 
-/// The running thread reaches an atomic operation with this ordering, whose location is not computed yet.
+/// Notes that the running thread reaches an atomic operation with this ordering, whose location is not computed yet.
 #[inline(always)]
 pub fn reaches_atomic(order: MemoryOrder) {
     LAST.set(None);
@@ -41,12 +42,12 @@ pub fn reaches_atomic(order: MemoryOrder) {
 /// Whether the next [`Operation::External`] can be part of an edge.
 static IS_SHARED_STATE: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The running thread's next call of the kernel uses state that its other threads can change.
+/// Notes that the running thread's next system call uses state that other threads can change, so that it can be part of an edge.
 pub fn reaches_shared_state() {
     IS_SHARED_STATE.set(true);
 }
 
-/// The running thread's next call of the kernel is a `fork`.
+/// Tells the edge search that the running thread's next system call is a `fork`.
 pub fn reaches_fork() {
     if state::scheduler()
         .search()
@@ -56,12 +57,12 @@ pub fn reaches_fork() {
     }
 }
 
-/// Whether [`Record::TriesLocks`] is written.
+/// Whether [`Record::TriesLocks`] has already been written.
 static HAS_TRIED_LOCK: Shared<Cell<bool>> = Shared::cell(false);
-/// Whether the unlock of a hand-made lock is an edge.
+/// Whether the unlock of a lock that the program builds from atomics can be part of an edge.
 static HAS_TRY_LOCK_EDGES: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The running thread's next scheduling point is that of a try-lock.
+/// Tells the edge search that the running thread's next scheduling point is a try-lock of this lock.
 pub fn reaches_try_lock(lock: u64) {
     if let Some(mut search) = state::scheduler().search().filter(|_| table::live() > 1) {
         search.reaches_try_lock(lock);
@@ -77,7 +78,7 @@ pub fn take_last_location() -> Option<u64> {
     LAST.take()
 }
 
-/// Locations are made of this many frames.
+/// Configures the edge search: the number of stack frames that identify a location, and whether try-locks have edges.
 pub fn start(frames: u8, has_try_lock_edges: bool) {
     HAS_TRY_LOCK_EDGES.set(has_try_lock_edges);
     FRAMES.set(frames.into());
@@ -102,7 +103,8 @@ pub fn may_follow_ended_thread(t: &Thread, touch: Touch) -> bool {
     table::all().unjoined.get() > 0 && follows_cold(t, touch)
 }
 
-/// What such an operation touches, and its location. Call this before [`location`].
+/// The object touched by an operation of the last live thread, and its location, if it can end an edge from a thread that has ended. Call
+/// this before [`location`].
 #[inline(always)]
 pub fn after_ended_thread(t: &Thread, next: &Operation) -> Option<(Touch, u64)> {
     let is_last = table::live() == 1 && observes() && (*next != Operation::External || IS_SHARED_STATE.get());
@@ -140,14 +142,14 @@ pub fn observes() -> bool {
     FRAMES.get() > 0
 }
 
-/// Whether the edge search can do without this operation of `t`. Many were made at its location, and it does not follow
-/// one at a rare location by another thread.
+/// Whether the edge search can skip this operation of `t`: its location has been seen very often, and it does not follow another thread's
+/// conflicting operation at a rare location.
 #[inline(always)]
 pub fn is_hot(t: &Thread, next: &Operation, touch: Touch) -> bool {
     !follows_cold(t, touch) && is_hot_location(stacks::counted(t, false, FRAMES.get())) || is_left_out(t, next)
 }
 
-/// The return addresses that make the location of `t`, if it is hot.
+/// The return addresses that identify the current location of `t`, if that location is hot (seen very often).
 pub fn hot_returns(t: &Thread) -> Option<stacks::Returns> {
     // Operations that are left out are not counted.
     stacks::returns(t, FRAMES.get(), |counted| counted.1 >= HOT || is_hot_location(counted))
@@ -186,7 +188,7 @@ fn cold_key(t: &Thread, touch: Touch) -> u64 {
     u64::from((t.id.0 << 1) as u16) | u64::from(touch.writes)
 }
 
-/// Whether the operation conflicts with another thread's at a rare location, which no other has followed yet.
+/// Whether the operation is the first to follow a conflicting operation that another thread made at a rarely seen location.
 #[inline(always)]
 pub fn follows_cold(t: &Thread, touch: Touch) -> bool {
     let (cold, own) = (cold_slot(touch).get(), cold_key(t, touch));
@@ -204,15 +206,15 @@ fn new_location(stack: u32) -> u64 {
     locations[stack as usize]
 }
 
-/// Whether the operation releases the hand-made lock that the thread took last. Like a mutex's unlock, it is an edge only beside try-locks.
-/// A stronger ordering than `release` is the default of many counters, whose first increment looks like a lock.
+/// Whether the operation unlocks the lock built from atomics that the thread took last. Like a mutex's unlock, that is an edge only beside
+/// try-locks. Only `release` counts: stronger orderings are the default of many counters, whose first increment looks like a lock.
 #[inline(always)]
 fn unlocks_word(t: &Thread, next: &Operation) -> bool {
     matches!(next, Operation::Atomic(access)
         if ORDER.get() == MemoryOrder::Release && events::innermost_lock_word(t) == Some(access.bytes.start))
 }
 
-/// The running thread has made this many operations in a batch, at addresses that the search was not told.
+/// Tells the edge search that the running thread has made this many operations in a batch, without reporting their addresses.
 #[inline]
 pub fn skipped(count: u64) {
     let scheduler = state::scheduler();
@@ -222,7 +224,7 @@ pub fn skipped(count: u64) {
     }
 }
 
-/// The running thread frees a heap block.
+/// Tells the edge search that the running thread frees this heap block.
 #[inline]
 pub fn frees(start: u64, len: u64) {
     let is_joined = |id| table::thread(id).is_none_or(|t| t.pthread.get() == 0 && !t.detached.get());
@@ -234,7 +236,7 @@ pub fn frees(start: u64, len: u64) {
     }
 }
 
-/// The run ends.
+/// Records the results of the edge search, with the stacks of its edges, at the end of the run.
 pub fn finish() {
     if let Some(observed) = state::scheduler().search().map(|mut search| search.finish()) {
         let is_source = |location| observed.sources.binary_search_by_key(location, |s| s.location).is_ok();

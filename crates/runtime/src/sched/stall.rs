@@ -1,4 +1,5 @@
-//! Partial deadlocks: some threads wait without a deadline, while the others only repeat themselves. If none waits so, it is a livelock.
+//! Detects partial deadlocks, where some threads wait without a deadline while the others only repeat themselves, and livelocks, where none
+//! waits.
 //!
 //! A thread that ticks or polls keeps such a run alive. It is called a hang once virtual time is far beyond that of the
 //! baseline runs, and for a long time no thread has advanced, or waited or yielded at a new call stack.
@@ -15,29 +16,29 @@ use deadheat_wire::extension::Ending;
 use hashbrown::{HashMap, HashSet};
 
 const SECOND: u64 = 1_000_000_000;
-/// The threads must repeat themselves for this multiple of a baseline run, and for [`SHORTEST`] at least.
+/// For a hang, threads must repeat themselves for this multiple of a default-schedule run's duration, and for at least [`SHORTEST`].
 const BASELINE_RUNS: u64 = 10;
 const SHORTEST: u64 = 10 * SECOND;
-/// They must also do so for this long or [`MANY_WAITS`] times, so that a polling loop with a time limit reaches it.
+/// For a hang, threads must also repeat themselves for this long or [`MANY_WAITS`] times, so that a polling loop can reach its time limit.
 const LONG: u64 = 120 * SECOND;
 const MANY_WAITS: u64 = 20_000;
-/// A thread repeats itself after this many waits. One that is in its first may be a watchdog.
+/// A thread counts as repeating itself after this many waits. A thread that is in its first wait may be a watchdog.
 const REPEATS: u32 = 3;
-/// A deadline further away than this stands for none.
+/// A deadline that is more than this many nanoseconds away is treated as no deadline.
 pub const DISTANT: u64 = 86_400 * SECOND;
 
 struct Stall {
-    /// Waits before this moment are not looked at.
+    /// The virtual time before which waits are ignored.
     from: u64,
     baseline_ns: u64,
     patience: u64,
     stacks: HashSet<u32, FixedState>,
-    /// When a stack was last new, or a thread has advanced.
+    /// The virtual time of the last progress: a wait or yield at a new call stack, or a successful poll.
     since: u64,
-    /// The waits since then, of all threads and of each.
+    /// The number of waits since the last progress, in total and (`waits_of`) for each thread.
     waits: u64,
     waits_of: HashMap<ThreadId, u32, FixedState>,
-    /// The threads that have spun on atomic variables since then. They wait for another thread, even if they sleep in between.
+    /// The threads that have spun on atomic variables since the last progress. They wait for another thread, even if they sleep in between.
     spinning: HashSet<ThreadId, FixedState>,
 }
 
@@ -67,12 +68,12 @@ impl Stall {
     }
 }
 
-/// The least time that a sleep takes. It is long while all threads spin, so that such a run soon ends.
+/// The minimum duration of a sleep, in nanoseconds. It is long while all threads spin, so that such a run soon ends.
 pub fn shortest_sleep() -> u64 {
     if STALL.borrow().is_spinning() { SECOND / 10 } else { 0 }
 }
 
-/// Switches this on if the program is known to end.
+/// Enables the detection of partial deadlocks and livelocks, if the program is known to end.
 pub fn start(ending: Ending) {
     if let Some((virtual_ns, patience)) = ending.expected() {
         let stall = &mut *STALL.borrow_mut();
@@ -80,7 +81,7 @@ pub fn start(ending: Ending) {
     }
 }
 
-/// The running thread waits or yields.
+/// Counts a wait or yield of the running thread. One at a new call stack is progress, and restarts the counts.
 #[inline]
 pub fn note(t: &Thread) {
     let stall = &mut *STALL.borrow_mut();
@@ -97,7 +98,7 @@ pub fn note(t: &Thread) {
     }
 }
 
-/// A thread has [advanced](super::advance), so the threads have not only repeated themselves.
+/// Restarts the counts because a thread has [advanced](super::advance), which shows that the threads do not only repeat themselves.
 pub fn restart() {
     let stall = &mut *STALL.borrow_mut();
     if stall.since != NEVER {
@@ -105,7 +106,7 @@ pub fn restart() {
     }
 }
 
-/// The running thread spins on atomic variables.
+/// Notes that the running thread spins on atomic variables.
 pub fn note_spin(t: &Thread) {
     let stall = &mut *STALL.borrow_mut();
     if stall.since != NEVER {
@@ -113,12 +114,12 @@ pub fn note_spin(t: &Thread) {
     }
 }
 
-/// The waits since a stack was last new.
+/// The number of waits and yields since the last progress, such as a wait at a new call stack.
 pub fn waits() -> u64 {
     STALL.borrow().waits
 }
 
-/// The threads that are blocked, if the run has stalled. There are none in a livelock.
+/// The blocked threads if the run is a partial deadlock, an empty list if it is a livelock, and otherwise `None`.
 #[inline]
 pub fn blocked_threads() -> Option<Vec<ThreadId>> {
     let (stall, now) = (&mut *STALL.borrow_mut(), clock::now());
@@ -135,7 +136,7 @@ pub fn blocked_threads() -> Option<Vec<ThreadId>> {
     blocked_beside_repeating(stall, now).filter(|blocked| !blocked.is_empty() || stall.baseline_ns > 0)
 }
 
-/// The same when an alarm is about to kill the process, so that there is no more time to wait.
+/// The blocked threads of a partial deadlock, judged early because an alarm is about to kill the process.
 pub fn blocked_at_time_limit() -> Option<Vec<ThreadId>> {
     let (stall, now) = (&*STALL.borrow(), clock::now());
     let quiet = now.checked_sub(stall.since)?;

@@ -1,25 +1,25 @@
-//! The virtual time that passes while a thread could run.
+//! Accounts for stalls: the virtual time that passes while a thread could run.
 
 use crate::os::clock;
 use core::cell::Cell;
 use deadheat_wire::extension::{Extension, StallLimit};
 
-/// The stalls of a run so far, in nanoseconds.
+/// A run's stalls so far, in nanoseconds. A stall is virtual time that passes while a thread could run.
 pub struct StallTime {
-    /// The time that the policy skipped.
+    /// The stall time that the policy has skipped in order to end sleeps and timed waits.
     pub(super) skipped: Cell<u64>,
-    /// The time that passed by work.
+    /// The stall time that has passed because a thread executed operations while another could run.
     pub(super) worked: Cell<u64>,
     pub(super) limit: Cell<Option<StallLimit>>,
-    /// See [`Third::min_wait_ns`](deadheat_wire::extension::Third::min_wait_ns).
+    /// The minimum duration of a sleep or timed wait, from [`Third::min_wait_ns`](deadheat_wire::extension::Third::min_wait_ns).
     min_wait: Cell<u64>,
-    /// Work counts once the clock has reached this.
+    /// The virtual time from which `worked` counts towards the total stall time.
     counts_work_from: Cell<u64>,
-    /// The latest deadline that was postponed for it.
+    /// The latest deadline to which a wait was postponed because of `min_wait`.
     late_until: Cell<u64>,
-    /// [`clock::worked`] at the last look at the time.
+    /// The value of [`clock::worked`] when the program last observed the time.
     pub(super) last_look: Cell<u64>,
-    /// Whether another thread could run then.
+    /// Whether another thread could run when the program last observed the time.
     pub(super) was_contended: Cell<bool>,
 }
 
@@ -37,7 +37,7 @@ impl StallTime {
         }
     }
 
-    /// All stalls together.
+    /// The total stall time of the run so far, in nanoseconds.
     pub fn total(&self) -> u64 {
         let counts_work = clock::now() >= self.counts_work_from.get();
         self.skipped
@@ -66,7 +66,7 @@ impl StallTime {
             .map(|limit| limit.ns.saturating_sub(self.skipped.get()))
     }
 
-    /// The deadline of a wait that asks for this one. Delays that overlap count once.
+    /// The effective deadline of a wait, postponed to the plan's minimum wait. The delay is a stall; overlapping delays count once.
     pub(super) fn postponed(&self, deadline: u64) -> u64 {
         if self.min_wait.get() == 0 || deadline <= clock::now() {
             return deadline;
@@ -80,7 +80,7 @@ impl StallTime {
         late.max(deadline)
     }
 
-    /// This much time has passed by work while a thread could run.
+    /// Adds stall time that has passed because a thread executed operations while another could run.
     pub(super) fn add_work(&self, passed: u64) {
         if !clock::is_fast() {
             self.worked.set(self.worked.get().saturating_add(passed));

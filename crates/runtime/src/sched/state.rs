@@ -11,91 +11,91 @@ use deadheat_model::cost::StartUp;
 use deadheat_schedule::{AnyPolicy, Enabled};
 use deadheat_wire::extension::Ending;
 
-/// Descriptors are polled at every so many picks: a count, never a time.
+/// By default, descriptors are polled once in this many scheduling decisions. The interval is a count, never a time.
 pub const POLL_EVERY: u32 = 32;
 
 /// What the scheduler knows of the run.
 pub struct Scheduler {
-    /// Hash and switches.
+    /// The hash of the schedule so far, and its thread switches.
     pub trail: Trail,
-    /// Scheduling points so far.
+    /// The number of scheduling points so far.
     pub step: Cell<u64>,
-    /// Signals and broadcasts of condition variables so far.
+    /// The number of signals and broadcasts of condition variables so far.
     pub wakes: Cell<u64>,
-    /// Whether the process started others, or was about to become another program.
+    /// Whether the process has started other processes, or was about to execute another program.
     pub others: Cell<bool>,
-    /// Yields and turns lost to back edges since the last progress.
+    /// The number of yields, and of preemptions at loop back edges, since the last progress.
     pub(super) idled: Cell<u64>,
-    /// Those of this round in which the thread computed.
+    /// How many of the yields and preemptions in the current round of `idled` were of a thread that was computing.
     pub(super) computed: Cell<u64>,
-    /// Number of that progress, by which threads know whether their own count is of before.
+    /// The serial number of the current period without progress. Threads compare it to see whether their own idle count is outdated.
     pub(super) idle_since: Cell<u64>,
-    /// What a thread's own count comes to when it idles for good.
+    /// The idle count at which a thread is considered to idle for ever.
     pub(super) hang: Cell<u64>,
-    /// Could run, and idled less than others or was kept from a lock: the next turn is its.
+    /// A runnable thread that gets the next time slice, because it has idled less than others or was kept from a lock.
     pub(super) starved: Cell<Option<ThreadId>>,
     pub(super) stamp: Cell<u64>,
     pub(super) picks: Cell<u32>,
     pub(super) poll_every: Cell<u32>,
-    /// Something was done with a descriptor that others may learn of since descriptors were looked at.
+    /// Whether, since descriptors were last polled, a thread did something with a descriptor that others may notice.
     pub told: Cell<bool>,
-    /// Descriptors were looked at since the policy was asked last: whoever waits for one may time out.
+    /// Whether descriptors were polled since the policy was last asked. Only then may a wait for a descriptor time out.
     pub(super) polled: Cell<bool>,
-    /// It is used through [`Scheduler::policy`].
+    /// The scheduling policy. Access it through [`Scheduler::policy`].
     pub(super) policy: Held<Option<AnyPolicy>>,
-    /// The policy has a search layer.
+    /// Whether the policy has a search layer, which observes and reverses edges.
     pub searches: Cell<bool>,
     pub(super) quiet: Quiet,
-    /// Every scheduling point is decided by [`crate::events::pick`].
+    /// Whether the run follows a script of the exhaustive search, so that [`crate::events::pick`] decides every scheduling point.
     pub is_scripted: Cell<bool>,
-    /// Points at which the running thread goes on count towards the next look at descriptors: under policies
-    /// that switch at any point, not under fifo and replay.
+    /// Whether scheduling points at which the running thread continues count towards the next poll of descriptors. True under policies that
+    /// may switch at any point, false under fifo and replay.
     pub(super) restless: Cell<bool>,
-    /// Threads that lost the turn before a target statement, and still stand there.
+    /// The number of threads that were preempted before a target statement, and are still paused there.
     pub(super) standing: Cell<u32>,
-    /// A thread that has given the token up for good and may not be gone from the kernel yet.
+    /// A thread that has given up the scheduler token for good, but may still exist in the kernel.
     pub(super) leaving: Cell<Option<ThreadId>>,
     pub(super) enabled: Held<Vec<Enabled>>,
-    /// Nobody else can run until the running thread does more than access memory.
+    /// Whether no other thread can run until the running thread does more than access memory.
     pub(super) alone: Cell<bool>,
     pub(super) waited_outside: Cell<bool>,
     /// Virtual time that passed while a thread could run.
     pub stalls: StallTime,
-    /// A thread that waits for itself by way of others, and since which point.
+    /// A thread that is in a cycle of waiting threads, and the step since which it has been.
     pub(super) ring: Cell<Option<(ThreadId, u64)>>,
-    /// Back edges after which a thread loses the token.
+    /// The number of loop back edges after which a thread is preempted.
     pub back_edges: Cell<i64>,
     pub(super) ending: Cell<Ending>,
     /// The step at which a bounded run ends.
     pub(super) last_step: Cell<u64>,
-    /// The back edges that threads have used.
+    /// The number of loop back edges that threads have executed.
     pub(super) iterations: Cell<u64>,
-    /// The scheduling points at plain accesses and back edges.
+    /// The number of scheduling points at plain accesses and loop back edges.
     pub(super) plain_steps: Cell<u64>,
-    /// The step of the next snapshot.
+    /// The step at which the run next records where its threads are.
     pub(super) next_snapshot: Cell<u64>,
-    /// What the run had done when it created its first thread.
+    /// The steps and costs of the run up to the creation of its first thread.
     pub(super) start_up: Cell<StartUp>,
     /// The cost at which the run ends; 0 if there is none.
     pub(super) max_cost: Cell<u64>,
-    /// `main` has returned, or `exit` was called.
+    /// Whether `main` has returned or `exit` was called.
     pub is_exiting: Cell<bool>,
     /// The step at which the nearest deadline is next made to expire.
     pub(super) next_hurry: Cell<u64>,
-    /// The next step at which the end or a snapshot may be due.
+    /// The next step at which the scheduler checks whether the run must end or record where its threads are.
     pub(super) next_look: Cell<u64>,
 }
 
-/// The points that the running thread may pass without a decision.
+/// The state of quiet points: scheduling points that the running thread may pass without asking the policy.
 pub(super) struct Quiet {
-    /// Their number when the policy was last told of any, and now.
+    /// The number of quiet points that remained when the policy was last updated, and (`left`) that remain now.
     pub granted: Cell<u32>,
     pub left: Cell<u32>,
-    /// See [`deadheat_schedule::Passed`].
+    /// With `touches` and `last`, the counts to be reported to the policy, as in the fields of [`deadheat_schedule::Passed`].
     pub continues: Cell<u32>,
     pub touches: Cell<u32>,
     pub last: Cell<u64>,
-    /// No other thread was live when they were granted.
+    /// Whether no other thread was live when the quiet points were granted.
     pub is_alone: Cell<bool>,
     pub is_off: Cell<bool>,
 }
@@ -151,23 +151,23 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     next_look: Cell::new(FIRST_SNAPSHOT),
 });
 
-/// Scheduler state, for the token holder.
+/// The scheduler's state. Only the thread that holds the scheduler token may use it.
 pub fn scheduler() -> &'static Scheduler {
     &SCHEDULER
 }
 
-/// Number of the present scheduling point.
+/// The number of the current scheduling point.
 pub fn step() -> u64 {
     scheduler().step.get()
 }
 
-/// Something moved: a lock was taken, a wait ended, output was made, an atomic changed its variable.
+/// Resets the idle count because the program made progress: it took a lock, ended a wait, wrote output, or changed an atomic variable.
 #[inline]
 pub fn progress() {
     scheduler().idled.set(0);
 }
 
-/// A new place at the end of the queue.
+/// A new sequence number, which places a thread at the end of the queue.
 pub fn next_stamp() -> u64 {
     let s = scheduler();
     s.stamp.update(|old| old + 1);

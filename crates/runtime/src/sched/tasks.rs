@@ -1,4 +1,4 @@
-//! Where async functions and coroutines are suspended. The pass adds the calls (`suspensions.cc`).
+//! Tracks where async functions and coroutines are suspended. The pass inserts the calls (`suspensions.cc`).
 
 use crate::base::frames::frame;
 use crate::base::held::{Held, Shared};
@@ -11,17 +11,17 @@ use deadheat_model::ThreadId;
 use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::record::{Memory, Record};
 
-/// Most different stacks that are recorded.
+/// The maximum number of distinct suspended tasks that are recorded.
 const RECORDED: usize = 256;
 
-/// The number of each task's stack, by an address inside the task.
+/// The stack number at which each suspended task stopped, keyed by an address inside the task.
 static SUSPENDED: Held<BTreeMap<u64, u32>> = Held::new(BTreeMap::new());
 
 /// An address inside the task that each thread has polled last, by the return address of the polling call.
 static POLLED: Held<BTreeMap<(ThreadId, u64), u64>> = Held::new(BTreeMap::new());
 static IS_FOLLOWED: Shared<Cell<bool>> = Shared::cell(false);
 
-/// From now on, [`running`] is known.
+/// Starts tracking which task each thread polls, so that [`running`] can answer.
 pub fn follow() {
     IS_FOLLOWED.set(true);
 }
@@ -33,7 +33,7 @@ pub fn running(thread: ThreadId, stack: &[u64]) -> Option<Memory> {
     tasks.find_map(|task| heap::containing(*task))
 }
 
-/// The calling function suspends itself.
+/// Called when an async function or coroutine suspends itself. `task` is an address inside its state.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_task_suspended(task: u64) {
     if table::me_unsettled().is_some() {
@@ -43,7 +43,7 @@ pub extern "C" fn dh_task_suspended(task: u64) {
     }
 }
 
-/// The task is resumed or dropped.
+/// Called when a suspended task is resumed or dropped.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_task_resumed(task: u64) {
     let Some(t) = table::me_unsettled() else { return };
@@ -55,7 +55,7 @@ pub extern "C" fn dh_task_resumed(task: u64) {
     }
 }
 
-/// The memory is freed.
+/// Forgets the suspended tasks in a memory range that is being freed.
 #[inline]
 pub fn forget(start: u64, len: u64) {
     let suspended = &mut *SUSPENDED.borrow_mut();
@@ -66,7 +66,7 @@ pub fn forget(start: u64, len: u64) {
     }
 }
 
-/// The run is stuck: records the tasks.
+/// Records the suspended tasks and their stacks. Called when the run ends in a deadlock or hang.
 pub fn record() {
     // Tasks that were spawned at one place and stand at one place are recorded once.
     let mut different = BTreeMap::new();

@@ -12,7 +12,7 @@ use crate::site::{Module, executable_tables, handler, layout_version};
 use alloc::string::String;
 use deadheat_wire::server::Patches;
 
-/// What was patched, the sites that have stubs, and the index of the rows.
+/// What the fork server has patched in the executable: the kind of patches, the sites that have stubs, and the index of the NOP table.
 static PATCHED: Held<Option<(Patches, patch::Stubs, Rows)>> = Held::new(None);
 
 /// Patches the executable. Returns false if some of it failed, which only a run can report.

@@ -1,4 +1,4 @@
-//! The calls of ThreadSanitizer's interface that a run has made.
+//! The table of call sites at which a run has called ThreadSanitizer's interface.
 
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
@@ -9,15 +9,15 @@ use core::ops::Range;
 use deadheat_model::SiteId;
 use hashbrown::HashMap;
 
-/// Accesses that count as one back edge.
+/// The number of instrumented accesses that count as one loop back edge.
 pub const PER_BACK_EDGE: i64 = 8;
 
 pub struct CallSite {
     pub site: Site,
     pub on: bool,
-    /// Where functions are measured: the number of the one that it enters, or lies in.
+    /// In a run that measures functions: the number of the function that this call enters or lies in.
     pub function: Cell<Option<u32>>,
-    /// And the threads in which it ran, see [`reached`].
+    /// In a run that measures functions: a bit set of the threads that executed this call. See [`reached`].
     pub threads: Cell<u64>,
 }
 
@@ -27,7 +27,7 @@ pub struct Image {
     pub module: u16,
 }
 
-/// Slots of the cache of look-ups.
+/// The number of slots in the cache of call site look-ups.
 const CACHE: usize = 4096;
 
 pub struct Calls {
@@ -38,7 +38,7 @@ pub struct Calls {
 /// The address of a call, and its site.
 type Slot = Cell<(u64, Option<&'static CallSite>)>;
 
-/// Sites looked up last, by address.
+/// A direct-mapped cache of the call sites that were looked up last, indexed by a hash of their address.
 static LOOKED_UP: Shared<[Slot; CACHE]> = Shared([const { Cell::new((0, None)) }; CACHE]);
 
 pub static CALLS: Held<Calls> = Held::new(Calls {
@@ -65,7 +65,7 @@ pub fn known(address: u64) -> Option<Site> {
     CALLS.borrow().sites.get(&address).map(|known| known.site)
 }
 
-/// The statements that ran beside other threads: each with the number of its function, and the threads.
+/// The call sites that ran while other threads existed, each with the number of its function and a bit set of the threads that ran it.
 pub fn reached() -> Vec<(SiteId, u32, u64)> {
     let calls = CALLS.borrow();
     let ran = calls.sites.values().filter(|call| call.threads.get() != 0);

@@ -30,25 +30,25 @@ use deadheat_model::{Access, SiteKind, ThreadId};
 use deadheat_wire::plan::Mode;
 use hashbrown::HashMap;
 
-/// Executions of a statement by one thread that are all scheduling points.
+/// The first this many executions of a target statement by one thread are all scheduling points.
 const COLD: u64 = 512;
 /// After n executions, the mean gap between two sampled ones is n divided by this.
 const SAMPLE_DIVISOR: u64 = 64;
-/// Addresses of a hot statement that are told apart. Beyond that, only the range that holds them is kept.
+/// The maximum number of distinct addresses that are tracked for a hot statement. Beyond that, only the range that holds them is kept.
 const ADDRESSES: usize = 128;
-/// The same happens when the address has changed this often, since each change is a trap.
+/// After a hot statement's address has changed this often, only a range of addresses is kept, since each change is a trap.
 const ADDRESS_CHANGES: u32 = 1 << 13;
 /// Accesses of hot statements, other than scheduling points, that one run records for unordered pairs, and how many
 /// more each scheduling point allows. So a late race of a long run is still seen, at a cost in proportion to the run.
 const RECORDED: u64 = 1 << 19;
 const RECORDED_PER_STEP: u64 = 4;
 
-/// What one thread did at one statement.
+/// The execution count and the accessed addresses of one thread at one target statement.
 #[derive(Default)]
 struct Heat {
-    /// Executions up to the next sampled one.
+    /// The number of executions up to the next one that is sampled as a scheduling point.
     count: u64,
-    /// Executions that are left out before that.
+    /// The number of executions to skip before the next sampled one.
     skip: i64,
     last: u64,
     changes: u32,
@@ -60,17 +60,18 @@ struct Heat {
 /// An access at which a thread may be paused.
 struct Paused {
     access: Access,
-    /// The heats that had their scheduling point for it.
+    /// The indices of the `Heat` entries (one thread at one statement) that have already had a scheduling point for conflicting with this
+    /// access.
     met: Vec<usize>,
 }
 
 struct State {
-    /// By thread and address of the site.
+    /// The index into `heats` for each pair of a thread and a site's address.
     index: Held<HashMap<(u64, u64), usize, FixedState>>,
     heats: Held<Vec<Heat>>,
     closed: Held<Vec<*mut Gate>>,
     paused: Held<Vec<Paused>>,
-    /// Accesses that were recorded although they are not scheduling points, and those for which there was no room.
+    /// The number of accesses that were recorded although they are no scheduling points, and (`not_recorded`) of those beyond the limit.
     recorded: Cell<u64>,
     not_recorded: Cell<u64>,
 }
@@ -90,8 +91,8 @@ impl State {
 
 static STATE: Shared<State> = Shared(State::new());
 
-/// The running thread is about to make a target access. Returns true if it is done with, because it is no scheduling
-/// point of a target. Otherwise the caller calls [`left`] once the thread may go on.
+/// Called before the running thread makes a target access. Returns true if the access needs no scheduling point as a target, and is fully
+/// handled. Otherwise the caller calls [`left`] once the thread may continue.
 pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
     // Without back edges, the targets are what takes the turn from a loop that polls.
     let synchronises = matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.atomics);
@@ -119,7 +120,7 @@ pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
     starting
 }
 
-/// The thread goes on from its target access.
+/// Notes that the thread is no longer paused at its target access.
 pub fn left(thread: ThreadId) {
     let paused = &mut *STATE.paused.borrow_mut();
     if let Some(at) = paused.iter().rposition(|p| p.access.thread == thread) {
@@ -131,7 +132,7 @@ pub fn left(thread: ThreadId) {
     }
 }
 
-/// The running thread comes to a synchronisation: its next accesses are no repetitions.
+/// Called when the running thread synchronises. Its next target accesses then no longer count as repetitions, and are recorded again.
 #[inline]
 pub fn synchronises() {
     if !STATE.closed.borrow().is_empty() && clocks::looks_for_unordered() && has_room() {
@@ -139,7 +140,7 @@ pub fn synchronises() {
     }
 }
 
-/// The next execution of every target enters the runtime.
+/// Opens all gates (the filters in the stubs of hot targets), so that the next execution of every target enters the runtime.
 #[inline]
 pub fn open_gates() {
     let state = &*STATE;
@@ -165,7 +166,7 @@ fn has_room() -> bool {
     STATE.recorded.get() < RECORDED + RECORDED_PER_STEP * crate::sched::state::step()
 }
 
-/// A lower bound of the accesses that a run for unordered pairs did not record.
+/// A lower bound on the number of accesses that a run which looks for unordered pairs did not record.
 pub fn not_recorded() -> u64 {
     STATE.not_recorded.get()
 }
@@ -179,7 +180,7 @@ impl Gate {
 }
 
 impl State {
-    /// The number of the thread's heat at this site, brought up to date.
+    /// The index of the `Heat` entry for this thread and site. First updates the entry from the site's gate.
     fn heat_of(&self, site: &Site, thread: ThreadId) -> usize {
         // SAFETY: as in `open_gates`.
         if let Some(gate) = unsafe { site.gate.as_mut() }
@@ -198,7 +199,8 @@ impl State {
             })
     }
 
-    /// Whether the access conflicts with a paused one that this heat has not met yet.
+    /// Whether the access conflicts with a paused one for which this `Heat` entry has not had a scheduling point yet. Notes that it now
+    /// has.
     fn meets_paused(&self, heat: usize, access: &Access) -> bool {
         let mut meets = false;
         for paused in &mut *self.paused.borrow_mut() {
@@ -210,7 +212,8 @@ impl State {
         meets
     }
 
-    /// An access that is no scheduling point entered the runtime. Closes the gate for those that follow.
+    /// Handles an access that entered the runtime but is no scheduling point. Closes the site's gate, so that further ones stay in the
+    /// stub.
     fn pass(&self, site: &Site, number: usize, access: Access, frame: Frame) {
         let (address, bounds) = (access.bytes.start, stack::bounds(frame.stack));
         quarantine::accessed(&access, frame, bounds);
@@ -253,8 +256,8 @@ impl State {
         }
     }
 
-    /// Keeps the addresses that would meet a paused access from passing: returns a hole that holds them all, or, if
-    /// that would hold this access too, narrows `range` to the gap between them.
+    /// Keeps addresses that would conflict with a paused access from passing the gate. Returns a hole that holds them all or, if that would
+    /// hold this access too, narrows `range` to the gap between them.
     fn exclude_paused(&self, heat: usize, access: &Access, range: &mut Range<u64>) -> Range<u64> {
         let address = access.bytes.start;
         let all = self.paused.borrow();

@@ -6,7 +6,7 @@ use crate::site::{Module, REGISTRY};
 use deadheat_model::SiteKind;
 use deadheat_wire::plan::Mode;
 
-/// Switches on the sites of the kind `MachineAccess`, once assembly or unseen code can be the other side of their order.
+/// Enables the sites of kind `MachineAccess` (volatile accesses), once assembly or uninstrumented code may synchronise with them.
 pub fn watch_machine_accesses() {
     let is_due = |module: &Module| !module.has_machine_accesses && !module.calls;
     let is_directed = matches!(crate::base::settings::mode(), Some(Mode::Confirm(_)));

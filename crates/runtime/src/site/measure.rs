@@ -12,10 +12,10 @@ use libc::{iovec, msghdr, pollfd};
 
 /// No object lies below this address. A test may pass such a pointer to get `EFAULT`.
 const LOWEST_ADDRESS: u64 = 4096;
-/// The kernel refuses longer arrays of `iovec`.
+/// The maximum length of an `iovec` array that the kernel accepts.
 const MAX_VECTORS: u64 = 1024;
 
-/// Receives the address and the length of each range.
+/// A callback that receives the address and the length of each memory range that a library call accesses.
 type Found<'a> = &'a mut dyn FnMut(u64, u64);
 
 /// The value at an address.
@@ -96,7 +96,7 @@ pub unsafe fn ranges(number: u32, pointer: u64, operand: u64, found: Found<'_>) 
     }
 }
 
-/// The first `left` bytes of the buffers in an array of `iovec` with this length.
+/// Reports the first `left` bytes of the buffers that an array of `count` `iovec`s describes.
 ///
 /// # Safety
 /// The array is readable as far as it describes those bytes.

@@ -13,7 +13,7 @@ use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_SIZE};
 use deadheat_wire::plan::{Mode, Stop, Targets};
 use deadheat_wire::record::Record;
 
-/// Announces a module's tables.
+/// Registers a loaded module's site tables with the runtime, and enables the sites that the plan needs.
 ///
 /// # Safety
 /// `tables` describes sections of a loaded module that stays loaded.
@@ -64,7 +64,7 @@ fn register(tables: &ModuleTables) {
     }
 }
 
-/// The flags that some of these units has.
+/// The union of the flags of the compilation units whose table rows lie in this address range.
 fn unit_flags(units: Range<u64>) -> u32 {
     if units.is_empty() {
         return 0;
@@ -78,8 +78,8 @@ fn unit_flags(units: Range<u64>) -> u32 {
         .fold(0, |all, row| all | flags(row))
 }
 
-/// Registers the file that holds the address `own` as a module whose sites are calls; its number. `budget` is the word
-/// that all such calls count down.
+/// Registers the file that holds the address `own` as a module whose sites are ThreadSanitizer calls, and returns its number. `budget` is
+/// the word that all such calls count down.
 pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
     let module = Module::named(own, true)?;
     let number = module.number;
@@ -88,7 +88,7 @@ pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
     Some(number)
 }
 
-/// Whether the plan switches the site on that a call is, and whether as a target.
+/// For the site of a call: `None` if the plan does not enable it, and otherwise whether it is a target.
 pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     match crate::base::settings::mode()? {
         Mode::Confirm(targets) => wanted(targets, id, kind),
@@ -107,14 +107,14 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     }
 }
 
-/// Whether a run of `Mode::Schedule` has the sites of this kind. One that measures concurrency coverage has the plain accesses too.
+/// Whether a run of `Mode::Schedule` enables sites of this kind. One that measures concurrency coverage enables plain accesses too.
 fn is_scheduled(kind: SiteKind) -> bool {
     let is_plain = matches!(kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite);
     synchronises(kind) || is_plain && crate::detect::contention::is_on()
 }
 
-/// Switches on what the plan wants in every module that is not yet; called by start-up once the plan
-/// is read, and for modules that come later.
+/// Enables what the plan needs in every module where that has not been done yet. Called at start-up once the plan is read, and for modules
+/// that are loaded later.
 pub fn attach_all() {
     let Some(mode) = crate::base::settings::mode() else {
         return;
@@ -137,7 +137,7 @@ pub fn attach_all() {
     }
 }
 
-/// Forgets the modules that lie in one of these ranges, which were unloaded. If one is loaded again it has its number again.
+/// Forgets the modules that lie in one of these ranges, which were unloaded. A module that is loaded again gets its old number.
 pub fn detach(gone: &[Range<u64>]) {
     REGISTRY.modules.borrow_mut().retain(|module| {
         let stays = !gone.iter().any(|range| range.contains(&module.own));
@@ -234,7 +234,7 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     outcome
 }
 
-/// Whether a site is switched on under these targets, and whether as a target.
+/// `None` if a site is not enabled under these targets, and otherwise whether it is itself a target.
 fn wanted(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
     if targets.first.contains(&id) || targets.second.contains(&id) {
         return Some(true);

@@ -5,13 +5,13 @@ use super::patch::relative;
 use alloc::vec::Vec;
 use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE};
 
-/// See the module.
+/// An index from each site of a module to its rows in the module's table of patchable NOPs.
 pub(super) struct Rows {
     /// For each site, and for one past the last, where its rows begin in `numbers`.
     starts: Vec<u32>,
-    /// The numbers of the rows.
+    /// The row numbers in the table of NOPs, grouped by site.
     numbers: Vec<u32>,
-    /// The address of the table.
+    /// The address of the module's table of NOPs.
     table: u64,
 }
 

@@ -2,7 +2,7 @@
 
 use deadheat_model::SiteKind;
 
-/// Kinds that happens-before or the scheduler's liveness needs.
+/// Whether this run enables sites of this kind because happens-before tracking or the scheduler's liveness needs them.
 pub fn synchronises(kind: SiteKind) -> bool {
     synchronises_with(
         kind,
@@ -11,7 +11,7 @@ pub fn synchronises(kind: SiteKind) -> bool {
     )
 }
 
-/// The same in a run that follows unseen code or not, and that has stale reads or not.
+/// Like `synchronises`, but the caller says whether the run tracks uninstrumented code and whether it has stale reads.
 pub fn synchronises_with(kind: SiteKind, follows_unseen: impl Fn() -> bool, is_weak: impl Fn() -> bool) -> bool {
     kind.is_atomic()
         || matches!(

@@ -17,20 +17,20 @@ use libc::{PROT_EXEC, PROT_READ, PROT_WRITE};
 const PAGE: u64 = 4096;
 const HLT: u8 = 0xf4;
 
-/// The code of one library, archive or object.
+/// The uninstrumented code of one library, archive or object file, which can be made to fault when it is entered.
 pub struct Region {
-    /// The name of its file.
+    /// The name of the file that the code comes from.
     pub name: String,
     pages: Vec<Range<u64>>,
-    /// The code outside of `pages`, ascending.
+    /// The ranges of code that share their pages with other code, in ascending order. They are trapped by overwriting them with `hlt`.
     pieces: Vec<Range<u64>>,
-    /// The bytes of `pieces`.
+    /// The original bytes of `pieces`, for restoring them when the trap is lifted.
     saved: Vec<u8>,
     is_set: bool,
 }
 
 static REGIONS: Held<Vec<Region>> = Held::new(Vec::new());
-/// A thread that has ended, or that deadheat does not control, can hit a trap beside the token holder.
+/// A spin lock for `REGIONS`. A thread that has ended, or that deadheat does not control, can hit a trap while the token holder runs.
 static LOCKED: AtomicBool = AtomicBool::new(false);
 static HAS_REGIONS: AtomicBool = AtomicBool::new(false);
 
@@ -46,13 +46,13 @@ fn with_regions<R>(work: impl FnOnce(&mut Vec<Region>) -> R) -> R {
 }
 
 impl Region {
-    /// The executable segments of a shared library, which have their pages to themselves.
+    /// Creates a region for the executable segments of a shared library, which have their pages to themselves.
     pub fn of_library(name: String, segments: &[Range<u64>]) -> Region {
         let whole = |segment: &Range<u64>| segment.start / PAGE * PAGE..segment.end.next_multiple_of(PAGE);
         Region::new(name, segments.iter().map(whole))
     }
 
-    /// Code at these ascending addresses.
+    /// Creates a region for the code in these ascending address ranges. Its trap is not set yet.
     pub fn new(name: String, ranges: impl Iterator<Item = Range<u64>>) -> Region {
         let (mut pages, mut pieces) = (Vec::new(), Vec::new());
         for range in ranges {
@@ -109,7 +109,7 @@ impl Region {
     }
 }
 
-/// Adds a region whose trap is not set yet. Returns false if it is known.
+/// Adds a region of uninstrumented code whose trap is not set yet. Returns false if the region is already known.
 pub fn add(region: Region) -> bool {
     with_regions(|regions| {
         let is_new = !regions.iter().any(|known| known.ranges().eq(region.ranges()));
@@ -118,7 +118,7 @@ pub fn add(region: Region) -> bool {
     })
 }
 
-/// Whether there is any region.
+/// Whether any region of uninstrumented code is registered for trapping.
 pub fn exist() -> bool {
     HAS_REGIONS.load(Relaxed)
 }

@@ -1,4 +1,4 @@
-//! The events that atomic operations are, by their roles.
+//! Turns atomic operations into events of the exhaustive search, according to their roles (such as lock, reference count or spin loop).
 
 use super::events::primitive;
 use super::locations::{Shape, Target};
@@ -119,7 +119,7 @@ impl State {
         }
     }
 
-    /// Decides whether the thread's next wait returns at once, or its next compare-exchange fails.
+    /// Lets the script choose whether the thread's next wait returns at once, or its next weak compare-exchange fails. Returns that choice.
     pub fn returns_spuriously(&mut self, thread: ThreadId, key: u32, is_timed: bool) -> bool {
         let is_spurious = self.choose(thread, key, ChoiceKind::Spurious, 2) == 1;
         let expires = is_timed && !is_spurious && self.choose(thread, key, ChoiceKind::Timeout, 2) == 1;
@@ -140,7 +140,7 @@ impl State {
     }
 }
 
-/// Whether all threads of a scope have ended.
+/// Whether all threads of a Rust thread scope have ended. `counter` is the address of the scope's count of running threads.
 pub fn is_scope_over(counter: u64) -> bool {
     value(counter, 8) == 0
 }

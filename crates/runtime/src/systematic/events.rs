@@ -14,11 +14,11 @@ use deadheat_model::execution::{
 };
 use deadheat_model::{MemoryOrder, ThreadId};
 
-/// A loop that repeats this many reads is a wait. Locks that spin a hundred times and then sleep stay below it, and so does the
-/// scheduler's own detection of spin loops.
+/// A loop that repeats this many reads with the same values counts as a wait. Locks that spin a hundred times and then sleep stay below
+/// this limit, and the limit stays below that of the scheduler's own detection of spin loops.
 const SPIN_READS: u32 = 112;
 
-/// The access of a lock or a similar object that the runtime itself makes.
+/// Describes an operation on a lock or a similar object as an access. The runtime performs it, not an instruction of the program.
 pub fn primitive(target: Target, primitive: Primitive, order: MemoryOrder) -> Access {
     let failure = if primitive == Primitive::OnceBegin {
         order
@@ -91,7 +91,7 @@ impl State {
         self.add(thread, key, timing, action);
     }
 
-    /// The number of the location of the next event.
+    /// The number of the location that the next event accesses. Logs any older locations that it overlaps.
     pub fn location(&mut self, target: Target) -> u32 {
         let (next, overlaps) = (self.log.events.len() as u32, &mut self.log.overlaps);
         self.locations.number(target, |old| overlaps.push((next, old)))
@@ -195,7 +195,7 @@ impl State {
         self.complete(thread, key, &access, &described);
     }
 
-    /// Logs the followers of an access.
+    /// Logs the events that happen in one step with an access, such as the unlock before a wait or the choice of the waiter to wake.
     fn complete(&mut self, thread: ThreadId, key: u32, access: &Access, made: &execution::Access) {
         let waiters = match access.detail {
             Detail::FutexWake(address, 1) => futex_waiters(address),
@@ -232,7 +232,7 @@ impl State {
         }
     }
 
-    /// A wait for a POSIX condition variable unlocks its mutex without a scheduling point.
+    /// Logs the unlock of the mutex by a wait on a POSIX condition variable, which has no scheduling point of its own.
     fn unlocks_for_wait(&mut self, thread: ThreadId) {
         if let Some(mutex) = self.of(thread).mutex.take() {
             let unlock = primitive(
@@ -255,7 +255,7 @@ impl State {
         self.settle();
     }
 
-    /// Fills in the value of the last write.
+    /// Completes the last logged write with the value that it stored, which is known only after its instruction has executed.
     pub fn settle(&mut self) {
         if weak::has_refused() {
             self.cut(Cut::Diverged);
@@ -308,7 +308,7 @@ impl State {
         primitive.effect(self.locations.state(access.target)) == Effect::Blocks
     }
 
-    /// The process ends, by an exit or otherwise.
+    /// Completes the log at the end of the process. `exits` is whether the process ends by an exit.
     pub fn finish(&mut self, exits: bool) {
         if !exits {
             return;

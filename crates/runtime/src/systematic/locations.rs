@@ -6,10 +6,10 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_model::execution::EXCLUSIVE;
 
-/// How the state of a location is found.
+/// How the current state of a location (an atomic variable or a synchronisation object) is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
-    /// It is the value in memory.
+    /// The state is the value in memory.
     Value,
     /// A word that is 0 while the lock is free.
     Mutex,
@@ -17,13 +17,13 @@ pub enum Shape {
     RwLock,
     /// A `pthread_once_t`.
     Once,
-    /// The second byte of a C++ guard.
+    /// The second byte of the guard of a C++ static variable.
     Guard,
-    /// Only the log has it, such as the number of waiters.
+    /// The state exists only in the log, as for a number of waiters.
     Logged,
 }
 
-/// A location in memory.
+/// The address and size of an atomic variable or synchronisation object, and how its state is read.
 #[derive(Clone, Copy)]
 pub struct Target {
     pub address: u64,
@@ -32,7 +32,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// A word of four bytes.
+    /// A four-byte location at this address.
     pub fn word(address: u64, shape: Shape) -> Target {
         Target {
             address,
@@ -45,16 +45,16 @@ impl Target {
 #[derive(Clone, Copy)]
 pub struct Write {
     pub event: u32,
-    /// Its rank in the script, or the maximum.
+    /// The write's rank in modification order as the script gives it, or `u32::MAX` if it gives none.
     pub rank: u32,
-    /// The store histories know it. They do not know what a futex call does to its word.
+    /// Whether the write is in the store histories used for stale reads. What a futex call does to its word is not.
     pub is_atomic: bool,
     pub value: u64,
 }
 
 #[derive(Default)]
 pub struct Location {
-    /// In modification order.
+    /// The writes to this location, in modification order.
     pub writes: Vec<Write>,
     pub initial: u64,
 }
@@ -75,7 +75,7 @@ pub struct Locations {
     pub all: Vec<Location>,
 }
 
-/// No atomic access is larger.
+/// The maximum size of an atomic access, in bytes.
 const MAX_SIZE: u64 = 16;
 
 impl Locations {
@@ -84,7 +84,7 @@ impl Locations {
         self.live.get(&address).map(|(_, number)| *number)
     }
 
-    /// The number of a location. `replaces` is called with each other location that it overlaps.
+    /// The number of a location, which is assigned at its first use. `replaces` is called with each other location that it overlaps.
     pub fn number(&mut self, target: Target, replaces: impl FnMut(u32)) -> u32 {
         if let Some((_, number)) = self.live.get(&target.address).filter(|(size, _)| *size == target.size) {
             return *number;
@@ -95,7 +95,7 @@ impl Locations {
         self.all.len() as u32 - 1
     }
 
-    /// The live location that contains this byte.
+    /// The address and size of the live location that contains this byte.
     pub fn containing(&self, address: u64) -> Option<(u64, u64)> {
         let (start, (size, _)) = self.live.range(..=address).next_back()?;
         (address < start + size).then_some((*start, *size))

@@ -1,4 +1,4 @@
-//! The events that intercepted calls are: locks, condition variables, futexes, threads and sleeps.
+//! Turns intercepted calls into events of the exhaustive search: locks, condition variables, futexes, threads and sleeps.
 
 use super::events::primitive;
 use super::locations::{Shape, Target};

@@ -11,10 +11,10 @@ use deadheat_model::execution::{Action, Cut, Obstacle, Timing};
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::{Cause, Enabled, Question};
 
-/// A thread that yields this often without an event waits for something that the log does not show.
+/// A thread that yields this often without an event is taken to wait for something that the log does not show.
 const MAX_YIELDS: u32 = 1024;
 
-/// The order in which pending events are made after the script.
+/// The order in which pending events are executed once the script has ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
     Event,
@@ -61,7 +61,7 @@ impl State {
         None
     }
 
-    /// The thread passes its scheduling point without a decision.
+    /// Executes the thread's pending event at a scheduling point that has no decision, because the thread is alone or cannot be preempted.
     pub fn runs_undecided(&mut self, t: &Thread) {
         match self.is_possible(t.id) && (self.choice(t.id).is_some() || !self.is_idle(t.id)) {
             true => self.make(t.id),
@@ -106,7 +106,7 @@ impl State {
         }
     }
 
-    /// The thread of the first step that has not been made.
+    /// The thread of the script's first step that has not been executed yet.
     fn planned(&mut self) -> Option<ThreadId> {
         while let Some(step) = self.script.steps.get(self.step) {
             let own = &self.threads[step.thread.index()];
@@ -131,7 +131,7 @@ impl State {
             .or_else(|| Some(self.first(q, |_| true)?.1))
     }
 
-    /// The thread that the default order puts first among these.
+    /// The runnable thread that the default order puts first among those that satisfy `is_among`, with the priority of its event.
     fn first(&mut self, q: &Question<'_>, is_among: impl Fn(ThreadId) -> bool) -> Option<(Priority, ThreadId)> {
         let mut rank = |entry: &Enabled| {
             let priority = match self.of(entry.thread).pending? {
@@ -147,7 +147,7 @@ impl State {
         Some((priority, thread))
     }
 
-    /// The thread that brings the run closer to its aim.
+    /// The thread to run next so that the run gets closer to the script's aim: a given write, directly followed by another thread's access.
     fn for_aim(&mut self, q: &Question<'_>) -> Option<ThreadId> {
         let aim = self.aim?;
         let with_event =

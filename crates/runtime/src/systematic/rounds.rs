@@ -1,10 +1,10 @@
-//! The reads that a thread has made since it last changed anything, and the rounds of a loop among them.
+//! Recognises loop iterations (rounds) among the reads that a thread has made since it last changed anything.
 
 use super::locations::Target;
 use alloc::vec::Vec;
 use deadheat_model::execution::Repeat;
 
-/// A loop is recognised if a round has at most this many reads.
+/// The maximum number of reads in one iteration of a loop that can be recognised.
 const MAX_ROUND: usize = 32;
 
 #[derive(Clone, Copy)]
@@ -21,13 +21,13 @@ impl Seen {
     }
 }
 
-/// The round that is under way.
+/// The loop iteration that is in progress, compared read by read with the previous iteration.
 #[derive(Clone, Copy)]
 struct Round {
-    /// The next and the last read of the round before it.
+    /// The index of the previous iteration's read that is compared next, and (`last`) of its final read.
     next: usize,
     last: usize,
-    /// All its reads have found the same as those.
+    /// Whether all reads of this iteration so far found the same values as those of the previous one.
     is_equal: bool,
     is_wait: bool,
 }
@@ -36,9 +36,9 @@ struct Round {
 pub struct Rounds {
     reads: Vec<Seen>,
     round: Option<Round>,
-    /// The length of the last round, if it was equal to the one before it.
+    /// The number of reads in the last loop iteration if it was equal to the one before it, and otherwise 0.
     equal_length: usize,
-    /// The reads in a row that found the same as in the round before.
+    /// The number of consecutive reads that found the same value as in the previous loop iteration.
     pub repeats: u32,
 }
 
@@ -48,7 +48,7 @@ impl Rounds {
         (self.round, self.equal_length, self.repeats) = (None, 0, 0);
     }
 
-    /// The last round, if this read would begin it for the third time with the same values.
+    /// The reads of the last loop iteration, if it equalled the one before it and this read would begin it for a third time.
     pub fn idle_round(&self, key: u32, target: Target) -> Option<&[Seen]> {
         let round = &self.reads[self.reads.len() - self.equal_length..];
         round
@@ -57,7 +57,7 @@ impl Rounds {
             .then_some(round)
     }
 
-    /// The keys of the reads that repeat.
+    /// The distinct keys (hashes of call stacks) of the reads that repeat, sorted.
     pub fn keys(&self) -> Vec<u32> {
         let repeated = self.reads.iter().rev().take(self.repeats as usize);
         let mut keys: Vec<u32> = repeated.map(|read| read.key).collect();
@@ -66,7 +66,8 @@ impl Rounds {
         keys
     }
 
-    /// Adds a read, whose key may be that of a spin loop.
+    /// Adds a read, and returns how it repeats one of the previous loop iteration, if it does. `is_spin` is whether it is in a known spin
+    /// loop.
     pub fn add(&mut self, read: Seen, is_spin: bool) -> Option<Repeat> {
         let is_wait = is_spin && self.idle_round(read.key, read.target).is_some();
         let going_on = self

@@ -1,4 +1,4 @@
-//! What a scripted run knows: its log, and the event that each thread stands before.
+//! The state of a scripted run of the exhaustive search: its log, and the event that each thread is about to execute.
 
 use super::locations::{Locations, Target, Write};
 use super::rounds::Rounds;
@@ -13,15 +13,15 @@ use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
 use hashbrown::HashMap;
 
-/// The most events of a run.
+/// The maximum number of events in a run.
 const MAX_EVENTS: usize = 10_000;
 
 /// What an intercepted call does, where the operation of its scheduling point does not say.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Intent {
-    /// This operation on the object.
+    /// The call performs this operation on the synchronisation object.
     Primitive(Primitive),
-    /// The same on a C++ guard.
+    /// The call performs this operation on the guard of a C++ static variable.
     Guard(Primitive),
     /// Waits for a condition variable with this mutex, perhaps with a timeout.
     #[allow(missing_docs)]
@@ -31,12 +31,12 @@ pub enum Intent {
     FutexWait { expected: u32, is_timed: bool },
     /// Wakes this many waiters of a futex word.
     FutexWake(u32),
-    /// Something that has no model.
+    /// The call does something that the exhaustive search has no model for.
     Unmodelled,
 }
 
 impl Intent {
-    /// An operation that waits until a deadline. It has a model only without one.
+    /// The intent of an operation that waits until `deadline`. It is `Unmodelled` unless the deadline is `NEVER`.
     pub fn until(deadline: u64, operation: Primitive) -> Intent {
         if deadline == NEVER {
             Intent::Primitive(operation)
@@ -46,22 +46,22 @@ impl Intent {
     }
 }
 
-/// What else an access involves.
+/// Who performs an access in a scripted run, and what further effect the access has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
-    /// An atomic instruction makes it.
+    /// An atomic instruction of the program performs the access.
     Atomic,
-    /// Nothing: the runtime makes it.
+    /// The runtime performs the access, and it has no further effect.
     None,
-    /// The thread then waits at this location.
+    /// After the access, the thread waits at this location.
     Enqueues,
-    /// The same, if it finds this value. With none, it only reads.
+    /// A futex wait: the thread waits at this location if it finds this value. With `None`, it only reads.
     FutexWait(Option<u32>),
-    /// It wakes this many waiters of the futex word at this address.
+    /// A futex wake, with the address of the futex word and the number of waiters to wake.
     FutexWake(u64, u32),
-    /// It ends a wait by a timeout.
+    /// The access ends a wait by a timeout.
     Expires,
-    /// It stores the first byte of a C++ guard.
+    /// The access stores the first byte of the guard of a C++ static variable.
     GuardEnd,
 }
 
@@ -75,7 +75,7 @@ pub struct Access {
     pub detail: Detail,
 }
 
-/// The event that a thread stands before.
+/// The event that a thread is about to execute.
 #[derive(Clone, Copy)]
 pub enum Pending {
     Access(Access),
@@ -85,48 +85,48 @@ pub enum Pending {
     Scope(u64),
     /// Decrements a reference count, and is the last to do so if it has this value.
     Release(Target, u64),
-    /// Takes the place of a wait that returns at once.
+    /// An event without effect that replaces a wait which returns at once.
     Local,
     Teardown,
     Sleep,
-    /// It waits at this location until it is woken or its wait expires.
+    /// The thread waits at this location until it is woken or its wait expires.
     Resume(Target),
-    /// Ends the process. That is no event, but comes last.
+    /// The thread ends the process. This is not logged as an event, and is scheduled after the other threads' events.
     End,
 }
 
 #[derive(Default)]
 pub struct PerThread {
-    /// Its steps in the script.
+    /// The indices of this thread's steps in the script.
     pub steps: Vec<u32>,
-    /// Its events so far, and the last of them.
+    /// The number of this thread's events so far, and (`last`) the log index of its latest one.
     pub count: usize,
     pub last: u32,
     pub intent: Option<Intent>,
     pub pending: Option<Pending>,
-    /// The key of that event.
+    /// The key of the pending event: a hash of its call stack and kind of operation, or 0.
     pub key: u32,
-    /// Its next wait is for this location.
+    /// The location at which the thread's next wait takes place.
     pub enqueued: Option<Target>,
-    /// The mutex that its wait unlocks.
+    /// The mutex that the thread's wait on a condition variable unlocks.
     pub mutex: Option<u64>,
-    /// Its next wait expires at once.
+    /// Whether the thread's next wait times out at once.
     pub expires: bool,
-    /// The write of its compare-exchange whose result is not known, and the position of that in modification order.
+    /// The write of the thread's compare-exchange whose result is not known yet, and that write's position in modification order.
     pub exchange: Option<(Write, usize)>,
-    /// Its last event stands for the next decrement of the count at this address.
+    /// The address of a reference count whose next decrement is already covered by the thread's last event.
     pub released: Option<u64>,
-    /// Its next futex call belongs to its last event. It is a tail call, so its stack does not show that.
+    /// Whether the thread's next futex call belongs to its last event. That is a tail call, so its stack does not show this.
     pub has_notified: bool,
-    /// The event with which its teardown began.
+    /// The log index of the event with which the thread's teardown began.
     pub teardown: Option<u32>,
-    /// The counters of its scope, and of the scope of the thread that it creates next.
+    /// The address of the counter of this thread's scope, and (`child_scope`) of the scope of the thread that it creates next.
     pub scope: Option<u64>,
     pub child_scope: Option<u64>,
     pub rounds: Rounds,
 }
 
-/// The last write, whose value is known once its instruction has been executed.
+/// The last logged write, whose value is known only once its instruction has been executed.
 #[derive(Clone, Copy)]
 pub struct Unsettled {
     pub event: u32,
@@ -138,20 +138,20 @@ pub struct State {
     pub log: Log,
     pub threads: Vec<PerThread>,
     pub locations: Locations,
-    /// The key and the role of each stack number and kind of operation.
+    /// A cache of the key (a hash of the stack) and the role for each pair of a stack number and a kind of operation.
     keys: HashMap<(u32, Option<SiteKind>), (u32, Role), FixedState>,
-    /// The first step that may not have been made.
+    /// The index of the script's first step that may not have been executed yet.
     pub step: usize,
     /// The thread of the last scheduled event.
     pub running: ThreadId,
     pub unsettled: Option<Unsettled>,
-    /// The yields since the last event.
+    /// The number of yields since the last event.
     pub yields: u32,
-    /// No thread has an event that can be made. The policy decides from then on, so that a deadlock or a hang shows as in any run.
+    /// Whether no thread has an event that can be executed. The policy then decides, so that a deadlock or a hang shows as in any run.
     pub is_stuck: bool,
-    /// A probe has got its answer.
+    /// Whether the script is a probe, which tests if a loop ends by itself, and the run has answered that question.
     pub is_answered: bool,
-    /// The script's aim until its write is made, and then the thread of its access.
+    /// The write and the access that the script aims at, until the write is executed. `reader` is then the thread that makes the access.
     pub aim: Option<Aim>,
     pub reader: Option<ThreadId>,
     pub aim_order: AimOrder,
@@ -197,13 +197,13 @@ impl State {
         self.log.cut.is_some() || self.is_answered
     }
 
-    /// What the script says about the thread's next event.
+    /// The script's choice for the thread's next event, or `None` if the script has no further step for this thread.
     pub fn choice(&mut self, thread: ThreadId) -> Option<u32> {
         let (steps, own) = (&self.script.steps, self.of(thread));
         own.steps.get(own.count).map(|at| steps[*at as usize].choice)
     }
 
-    /// The key and the role of the operation at which the thread has left the program's code.
+    /// The key (a hash of the call stack and kind) and the role of the operation at which the thread has entered the runtime.
     pub fn classify(&mut self, t: &Thread, kind: Option<SiteKind>, size: u64) -> (u32, Role) {
         let (number, roles, new_keys) = (stacks::last_of(t, false), &self.script.roles, &mut self.log.new_keys);
         *self.keys.entry((number, kind)).or_insert_with(|| {

@@ -1,4 +1,4 @@
-//! The words of synchronisation objects from which a wait's condition is read.
+//! Reads the fields of synchronisation objects that decide whether a waiting thread can continue.
 //!
 //! Offsets and flags are those of the intercepted functions, which keep their state in glibc's fields.
 
@@ -8,13 +8,14 @@ use crate::thread::wait::{Wait, word};
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::ThreadId;
 
-/// Bits of an owner's word that hold the thread's number plus one; the process's id lies above, below the sign.
+/// The number of low bits of a shared lock's owner word that hold the thread's number plus one. The process id lies above, below the sign
+/// bit.
 const THREAD_BITS: u32 = 10;
-/// What does not fit: as it is, two owners could be taken for one.
+/// The limits for thread numbers and process ids in a shared lock's owner word. Beyond them, two owners could be taken for one.
 const MOST_THREADS: i32 = (1 << THREAD_BITS) - 1;
 const MOST_PROCESSES: i32 = (1 << (31 - THREAD_BITS)) - 1;
 
-/// The word by which a thread of this process owns a lock; unlike that of any of another process if the lock is shared.
+/// The value that marks a lock as owned by this thread. If processes share the lock, it includes the process id.
 pub fn word_of(thread: ThreadId, shared: bool) -> i32 {
     let own = thread.0 as i32 + 1;
     if !shared {
@@ -29,7 +30,7 @@ pub fn word_of(thread: ThreadId, shared: bool) -> i32 {
     (process & MOST_PROCESSES) << THREAD_BITS | own & MOST_THREADS
 }
 
-/// Whether the process that this word of a shared lock names has ended.
+/// Whether the process named by this owner word of a process-shared lock has ended.
 pub fn owner_is_gone(owner: i32) -> bool {
     let pid = owner >> THREAD_BITS;
     if pid <= 0 || pid == sys::getpid() || sys::getpid() > MOST_PROCESSES {
@@ -54,8 +55,8 @@ pub fn owner_is_gone(owner: i32) -> bool {
     matches!(state, Some(b'Z' | b'X'))
 }
 
-/// The number of signals that a shared condition variable got while no thread of the signalling process waited. Those of
-/// other processes wake when it changes, all of them: they may, and nobody is forgotten.
+/// The number of signals that a shared condition variable got while no thread of the signalling process waited. All waiters in other
+/// processes wake when it changes: spurious wake-ups are allowed, and this way no wake-up is lost.
 pub fn signals(condition: u64) -> i32 {
     // SAFETY: a live condition variable; the C library's own counter lies there.
     unsafe { word(condition) }.load(Relaxed)
@@ -63,7 +64,7 @@ pub fn signals(condition: u64) -> i32 {
 
 pub const RUNNING: i32 = 1;
 
-/// Whether no initialiser runs.
+/// Whether no initialiser is running for the once control at address `a`.
 pub unsafe fn settled(a: u64) -> bool {
     // SAFETY: a live once control.
     unsafe { word(a) }.load(Relaxed) & 3 != RUNNING
@@ -71,13 +72,13 @@ pub unsafe fn settled(a: u64) -> bool {
 
 pub const WRITER: u64 = 4;
 
-/// Whether processes share it.
+/// The offset of the field in a `pthread_rwlock_t` that says whether processes share the lock.
 pub const SHARED_AT: u64 = 28;
 
 const RWLOCK_KIND: u64 = 48;
 const PREFERS_WRITERS: i32 = 2;
 
-/// Whether a reader may enter.
+/// Whether a reader can now acquire the read-write lock at address `a`.
 pub unsafe fn readable(a: u64) -> bool {
     // SAFETY: a live lock.
     unsafe {
@@ -87,7 +88,7 @@ pub unsafe fn readable(a: u64) -> bool {
     }
 }
 
-/// Whether a writer may enter.
+/// Whether a writer can now acquire the read-write lock at address `a`.
 pub unsafe fn writable(a: u64) -> bool {
     // SAFETY: a live lock.
     unsafe { word(a).load(Relaxed) == 0 && word(a + WRITER).load(Relaxed) == 0 }

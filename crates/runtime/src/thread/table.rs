@@ -14,18 +14,18 @@ use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::ThreadId;
 use hashbrown::HashMap;
 
-/// All threads.
+/// The table of all threads of the process, including those that have ended.
 pub struct Threads {
     all: Held<Vec<&'static Thread>>,
-    /// Those that have not ended, ascending.
+    /// The threads that have not ended, sorted by id.
     live: Held<Vec<&'static Thread>>,
     by_pthread: Held<HashMap<u64, u32, FixedState>>,
-    /// Threads that were created and not joined yet.
+    /// The number of threads that were created and not joined yet.
     pub unjoined: Cell<u32>,
 }
 
 impl Threads {
-    /// No threads.
+    /// Creates an empty table.
     pub const fn new() -> Threads {
         Threads {
             all: Held::new(Vec::new()),
@@ -44,7 +44,7 @@ impl Threads {
         thread
     }
 
-    /// Takes a record back that `add` made last (creation failed).
+    /// Removes the record that `add` made last, because the thread could not be created.
     pub fn remove_last(&self) {
         self.live.borrow_mut().pop();
         self.all.borrow_mut().pop();
@@ -71,7 +71,7 @@ impl Threads {
         (first..live()).chain(0..first).map(|at| self.live.borrow()[at])
     }
 
-    /// Names a thread by its `pthread_t`.
+    /// Associates a thread with its `pthread_t`.
     pub fn name(&self, thread: &Thread, pthread: u64) {
         thread.pthread.set(pthread);
         self.by_pthread.borrow_mut().insert(pthread, thread.id.0);
@@ -88,7 +88,7 @@ impl Threads {
         thread.pthread.set(0);
     }
 
-    /// The thread has ended.
+    /// Marks the thread as ended, and removes it from the live threads.
     pub fn end(&self, thread: &Thread) {
         thread.ended.set(true);
         thread.wait.set(Wait::None);
@@ -99,8 +99,8 @@ impl Threads {
     }
 }
 
-/// So many threads are alive. All but one wait on a futex, and a kernel with a hash table of futexes for each process
-/// (6.17) sizes it by the processors, so that each wake-up would walk a list of hundreds.
+/// Enlarges the kernel's futex hash table for this many live threads. All but one wait on a futex, and a kernel with a table for each
+/// process (6.17) sizes it by the processors, so each wake-up would walk a list of hundreds.
 pub fn make_room_for_waiters(threads: usize) {
     const PR_FUTEX_HASH: i32 = 78;
     const SET_SLOTS: i32 = 1;
@@ -113,21 +113,22 @@ pub fn make_room_for_waiters(threads: usize) {
     }
 }
 
-/// Whether the run is controlled.
+/// Whether the runtime's scheduler controls the threads of this process.
 pub static ACTIVE: AtomicBool = AtomicBool::new(false);
 
-/// Lets go of all control (a child process that is not followed).
+/// Stops controlling the threads of this process. Used in a child process that the run does not follow.
 pub fn stop() {
     ACTIVE.store(false, Relaxed);
 }
 
-/// Whether the run is controlled.
+/// Whether the runtime's scheduler controls the threads of this process.
 #[inline(always)]
 pub fn active() -> bool {
     ACTIVE.load(Relaxed)
 }
 
-/// As [`crate::sched::running::me`], for what depends on nothing that the points in the journal change.
+/// Like [`crate::sched::running::me`], but does not first process the journal of scheduling points passed on a fast path. For callers that
+/// depend on nothing that those points change.
 #[inline(always)]
 pub fn me_unsettled() -> Option<&'static Thread> {
     if !ACTIVE.load(Relaxed) {
@@ -147,7 +148,7 @@ pub fn threads() -> impl Iterator<Item = &'static Thread> {
     all().iter()
 }
 
-/// The first in the queue of those that wait, not yet woken, and pass the test.
+/// The first thread in queue order that has not been woken yet and satisfies `test`.
 pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static Thread> {
     all()
         .iter()
@@ -155,7 +156,7 @@ pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static Thread> 
         .min_by_key(|t| t.stamp.get())
 }
 
-/// The first `count` in that queue, in one pass.
+/// The first `count` threads in queue order that have not been woken yet and satisfy `test`, found in one pass.
 pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
     if count == 1 {
         return first_waiting(test).into_iter().collect();
@@ -168,7 +169,7 @@ pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thr
 
 static THREADS: Shared<Threads> = Shared(Threads::new());
 
-/// All threads.
+/// The table of all threads of the process.
 pub fn all() -> &'static Threads {
     &THREADS
 }
@@ -181,7 +182,7 @@ pub fn start() -> &'static Thread {
     main
 }
 
-/// Notes where the thread leaves the program's code.
+/// Stores the frame at which the calling thread leaves the program's code and enters the runtime.
 pub fn note_frame(frame: Frame) {
     let thread = tls::thread();
     if !thread.is_null() {
@@ -195,13 +196,13 @@ pub fn frame_of(thread: ThreadId) -> Frame {
     all().get(thread).map_or(Frame::default(), |t| t.frame.get())
 }
 
-/// Number of threads that have not ended.
+/// The number of threads that have not ended.
 #[inline(always)]
 pub fn live() -> usize {
     all().live.borrow().len()
 }
 
-/// The live threads, ascending.
+/// The live threads, sorted by id.
 pub fn live_threads() -> Ref<'static, Vec<&'static Thread>> {
     all().live.borrow()
 }

@@ -1,4 +1,4 @@
-//! Puts the arguments and the environment of the next run in the place of the server's.
+//! Replaces the fork server's arguments and environment by those of the next run.
 //!
 //! The kernel lays these strings end to end at the top of the stack, and everything else below them. Other strings with the
 //! same counts and the same total length therefore give the very stack that a fresh process would have.
@@ -21,13 +21,13 @@ struct MemoryMap {
     executable: i32,
 }
 
-/// The lists of arguments and of variables on the initial stack.
+/// The argument list and the environment list on the process's initial stack, which can be rewritten for each run.
 pub struct Command {
-    /// Both lists, each of which ends in a null pointer.
+    /// The start of the argument list, which the environment list follows. Each ends in a null pointer.
     lists: *mut *const c_char,
-    /// The first of the strings.
+    /// The address of the first argument string. All other strings follow it directly.
     start: *mut u8,
-    /// The number of the arguments, and their bytes.
+    /// The number of arguments, and (`arguments_len`) their total length in bytes.
     arguments: usize,
     arguments_len: usize,
     map: Option<MemoryMap>,
@@ -65,7 +65,7 @@ impl Command {
         }
     }
 
-    /// The same for strings that the kernel has been told of.
+    /// Like `replace`, but copies from `strings` and does not update the files under `/proc`, since `tell_kernel` has already done that.
     ///
     /// # Safety
     /// As for [`Command::replace`].
@@ -78,7 +78,7 @@ impl Command {
         }
     }
 
-    /// Makes the lists point to the strings, which are in their place.
+    /// Makes the argument and environment lists point to these strings, which are already in place on the stack.
     unsafe fn list(&mut self, strings: &[u8]) {
         let mut entry = self.lists;
         for string in strings.split_inclusive(|byte| *byte == 0) {
@@ -128,7 +128,7 @@ impl MemoryMap {
     }
 }
 
-/// The map as `/proc/self/stat` has it.
+/// Reads the memory map of this process from `/proc/self/stat`.
 fn memory_map() -> Option<MemoryMap> {
     let mut text = [0u8; 2048];
     // SAFETY: a terminated path, and a buffer and a descriptor of ours.

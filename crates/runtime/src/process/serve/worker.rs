@@ -10,20 +10,20 @@ use core::cell::Cell;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use deadheat_wire::worker::{COMMAND_AT, MAILBOX_FILE, Mailbox, PLAN_AT, TOOLS_TURN, WORKERS_TURN, answer, request};
 
-/// The address of the shared file, far from the program's mappings.
+/// The address at which the mailbox file shared with the tool is mapped, far from the program's mappings.
 const MAILBOX_AT: usize = 0x1300_6000_0000;
 
-/// The run follows the plan of its start-up, and gets its own at the end of that.
+/// Whether a snapshot is due at the end of this run's start-up. Until then the run follows the start-up's plan, and afterwards its own.
 static AWAITS_SNAPSHOT: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The run is to hide its arguments, and to leave a snapshot before it gets them.
+/// Whether this run hides its arguments until `main`, and leaves a snapshot from before that point for other commands to share.
 static SHARES_START: Shared<Cell<bool>> = Shared::cell(false);
 
-/// What a worker is given by its server.
+/// The data that a worker process gets from the server that forks it.
 pub struct Setup {
     pub origin: Origin,
     pub directory: &'static [u8],
-    /// A checkpoint has none, and has mapped the record file already.
+    /// The arguments and environment to replace for each run. `None` in a checkpoint's worker, which has mapped the record file already.
     pub command: Option<Command>,
 }
 
@@ -42,17 +42,18 @@ pub fn plan() -> Option<&'static [u8]> {
     in_place::is_on().then(|| part(PLAN_AT, mailbox().plan_len.load(Relaxed)))
 }
 
-/// Whether the start-up of this run is to serve later ones.
+/// Whether a snapshot is to be taken at the end of this run's start-up, so that later runs can begin there.
 pub fn awaits_snapshot() -> bool {
     AWAITS_SNAPSHOT.get()
 }
 
-/// Whether this run's work before `main` is to serve other commands.
+/// Whether a snapshot is to be taken before `main`, so that runs with other arguments can begin there.
 pub fn shares_start() -> bool {
     SHARES_START.get()
 }
 
-/// Has a snapshot taken if the arguments are hidden. Returns true in each run that goes on from there, and must take its own plan.
+/// Takes the snapshot before `main` if the arguments are hidden. Returns true in each run that continues from it, which must then load its
+/// own plan.
 pub fn take_shared_snapshot() -> bool {
     let is_wanted = arguments::are_hidden();
     if is_wanted {
@@ -62,13 +63,14 @@ pub fn take_shared_snapshot() -> bool {
     is_wanted
 }
 
-/// The path of the standard input, and the strings of the command.
+/// The path of the run's standard input, and the strings of its arguments and environment, as the tool has sent them.
 fn command() -> (&'static [u8], &'static [u8]) {
     let command = part(COMMAND_AT, mailbox().command_len.load(Relaxed));
     command.split_at(command.iter().position(|byte| *byte == 0).map_or(0, |at| at + 1))
 }
 
-/// Has a snapshot taken if one is awaited. Returns true in each run that goes on from there, and must take its own plan.
+/// Takes the snapshot at the end of the start-up if one is due. Returns true in each run that continues from it, which must then load its
+/// own plan.
 pub fn take_snapshot() -> bool {
     let is_wanted = AWAITS_SNAPSHOT.take();
     if is_wanted {
@@ -80,7 +82,7 @@ pub fn take_snapshot() -> bool {
 /// Makes this process a worker. Returns at the start of each run.
 ///
 /// # Safety
-/// It was just forked from the server.
+/// This process was just forked from the server.
 pub unsafe fn begin(mut setup: Setup) {
     let path = |name: &str| [setup.directory, b"/", name.as_bytes(), b"\0"].concat();
     // SAFETY: a terminated path, and a new mapping that replaces nothing.
@@ -110,7 +112,8 @@ pub unsafe fn begin(mut setup: Setup) {
     }
 }
 
-/// Stops the kernel from writing to the C library's area for restartable sequences at any time. Returns whether it does not do so.
+/// Unregisters the C library's area for restartable sequences, which the kernel may write at any time. Returns false if it stays
+/// registered.
 fn unregister_sequences() -> bool {
     const UNREGISTER: i32 = 1;
     const SIGNATURE: u32 = 0x5305_3053;
@@ -129,7 +132,7 @@ fn unregister_sequences() -> bool {
     }
 }
 
-/// Answers, and waits for the next request unless the worker is spent.
+/// Sends an answer to the tool, and waits for the next request. Exits instead if the answer says that the worker cannot be reused.
 fn reply(flags: u32, result: u64) {
     let mailbox = mailbox();
     mailbox.flags.store(flags, Relaxed);

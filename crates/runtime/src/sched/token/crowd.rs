@@ -16,19 +16,19 @@ use core::cell::Cell;
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::Cause;
 
-/// Live threads up to which the policy is shown all.
+/// The maximum number of live threads for which the policy is shown all threads, and not just a window of them.
 const CROWD: usize = 256;
-/// Threads in the window, besides those that are paused at a target.
+/// The number of threads in the window that the policy chooses from, not counting those that are paused at a target.
 const WINDOW: usize = 32;
-/// Threads that the cursor passes in one decision while the window has work.
+/// The maximum number of threads that the cursor passes in one decision, if some thread in the window has work to do.
 const STRIDE: usize = 16;
 
 struct Crowd {
-    /// The least recently admitted first. Empty while there is no crowd.
+    /// The threads that the policy chooses from, the least recently admitted first. Empty while the policy is shown all threads.
     window: Vec<ThreadId>,
     /// The thread that the cursor looked at last.
     cursor: ThreadId,
-    /// Threads that had been created at the last decision.
+    /// The number of threads that had been created at the last decision.
     created: u32,
 }
 
@@ -38,15 +38,15 @@ static STATE: Held<Crowd> = Held::new(Crowd {
     created: 0,
 });
 
-/// Threads in a wait that a descriptor or another process may end. Without any, nobody needs to be looked at for that.
+/// The number of threads in a wait that a descriptor or another process may end. If it is 0, no thread needs to be checked for that.
 pub static WAITING_OUTSIDE: Shared<Cell<u32>> = Shared::cell(0);
 
 fn is_paused(t: &Thread) -> bool {
     matches!(t.next.get(), Operation::Access(_) | Operation::Part(_))
 }
 
-/// The threads to choose from, ascending, or `None` for all. They include one that can run if any can, and those that
-/// are `needed`, which gives `None` if all are.
+/// The threads that the policy may choose from, sorted by id, or `None` for all. They include a runnable thread if there is one, and those
+/// that `needed` returns. `needed` returns `None` if the policy needs all threads.
 #[inline]
 pub fn window(
     threads: &Threads,

@@ -1,4 +1,4 @@
-//! Runs in which nothing can happen any more although some thread waits for a descriptor, a signal or time.
+//! Detects runs in which nothing can happen any more, although some thread waits for a descriptor, a signal or a timeout.
 
 use crate::os::inside::{self, Reach};
 use crate::os::{clock, descriptors, ending, peer, signals, timers};
@@ -9,7 +9,7 @@ use crate::thread::{NEVER, table};
 use deadheat_model::cost::{Counts, StartUp};
 use deadheat_wire::extension::Ending;
 
-/// So does one that has waited this many nanoseconds for the outside.
+/// The real time, in nanoseconds, that a run waits for an outside event before it is treated as possibly stuck.
 pub const LONG_WAIT: u64 = 1_000_000_000;
 
 impl Scheduler {
@@ -18,7 +18,7 @@ impl Scheduler {
         !self.others.get() && !peer::present() && self.reach() < Reach::Outside
     }
 
-    /// Every thread waits without a deadline, some for the outside. Ends the run if nothing will come.
+    /// Called when all threads wait without a deadline, some for outside events. Ends the run if no such event will come.
     pub(super) fn end_if_idle(&self) {
         if !self.is_closed() {
             return;
@@ -50,7 +50,7 @@ impl Scheduler {
         }
     }
 
-    /// Whether the earliest deadline stands for none: only timeouts are left that are far longer than the whole program should take.
+    /// Whether the earliest deadline can be ignored, because only timeouts are left that are far longer than the whole program should take.
     pub(super) fn only_watchdogs_wait(&self, deadline: u64) -> bool {
         (stall::DISTANT..NEVER).contains(&deadline.saturating_sub(clock::now()))
             && matches!(self.ending.get().expected(), Some((virtual_ns, _)) if virtual_ns < stall::DISTANT)
@@ -69,7 +69,7 @@ impl Scheduler {
         }
     }
 
-    /// The run has reached `next_look`.
+    /// The periodic checks of a long run, made at step `next_look`: step and cost limits, thread snapshots, runaway loops and deadlines.
     #[cold]
     pub(super) fn look_at_long_run(&self) {
         let (step, max_cost) = (self.step.get(), self.max_cost.get());
@@ -92,7 +92,8 @@ impl Scheduler {
         self.plan_next_look();
     }
 
-    /// A loop that polls under a mutex does not count as idle, and would need a million rounds for each second that another thread sleeps.
+    /// Advances the clock to the nearest deadline. A loop that polls under a mutex does not count as idle, and would otherwise need a
+    /// million rounds for each second that another thread sleeps.
     fn end_nearest_wait(&self) {
         let now = clock::now();
         let is_allowed = self.is_closed() && self.stalls.left().is_none() && !clock::is_real();
@@ -135,14 +136,14 @@ impl Scheduler {
         counts.discounting(crate::base::work::repeated_steps())
     }
 
-    /// The run ends after about this many further scheduling points at the latest.
+    /// Makes the run end after about this many further scheduling points at the latest.
     pub fn end_within(&self, steps: u64) {
         self.last_step
             .update(|last| last.min(self.step.get().saturating_add(steps)));
         self.plan_next_look();
     }
 
-    /// The program creates its first thread.
+    /// Called when the program creates its first thread. Records the cost of the start-up, and applies the plan's step and cost limits.
     pub fn bound_from_here(&self) {
         if let Some(mut start_up) = StartUp::of(&self.counts()).filter(|_| !self.others.get()) {
             // Runs cannot share a socket, so each of them makes such a start-up again.

@@ -1,5 +1,5 @@
-//! Repeated loads that the running thread passes without a decision ([`crate::detect::repeated_loads`]): how many it may,
-//! and what they amount to.
+//! Repeated atomic loads that the running thread passes without a scheduling decision ([`crate::detect::repeated_loads`]): how many it may
+//! pass, and how they are accounted for afterwards.
 
 use crate::os::{clock, timers};
 use crate::sched::state::Scheduler;
@@ -8,7 +8,7 @@ use crate::sched::trail::Event;
 use crate::thread::{Thread, table};
 
 impl Scheduler {
-    /// How many atomic loads the thread may pass now; `None` if this run never lets it.
+    /// How many atomic loads the thread may now pass without a scheduling decision; `None` if this run never allows that.
     pub fn spare_loads(&self, t: &Thread) -> Option<u32> {
         if self.quiet.granted.get() > self.quiet.left.get() {
             self.settle_quiet();
@@ -33,7 +33,7 @@ impl Scheduler {
         Some(if self.starved.get().is_some() { 0 } else { spare })
     }
 
-    /// Makes up for loads that were passed. `details` is what each adds to the schedule's hash.
+    /// Accounts for loads that were passed without a scheduling decision. `details` has what each adds to the schedule's hash.
     #[inline]
     pub fn account_loads(&self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
         let (count, id, mut hash) = (details.len() as u32, t.id, self.trail.hash.get());

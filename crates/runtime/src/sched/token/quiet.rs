@@ -1,4 +1,4 @@
-//! Scheduling points of a search's run that need no decision.
+//! Quiet points: scheduling points in a search's run that the running thread passes without asking the policy.
 //!
 //! The policy says how many points the running thread may pass. Those are counted and hashed at once, and the policy learns of them
 //! before it is next used. So the schedule and its hash are the same with and without this path. The edge search does not see them,
@@ -13,11 +13,11 @@ use crate::thread::{Thread, table};
 use deadheat_model::{Operation, SiteKind};
 use deadheat_schedule::{AnyPolicy, Passed, Search, Touch};
 
-/// The edge search sees every one of a run's first scheduling points.
+/// The number of scheduling points at the start of a run that the edge search sees without exception.
 const OBSERVED_STEPS: u64 = 1 << 16;
 
 impl Scheduler {
-    /// The policy, with all quiet points accounted for. The thread's next point is an ordinary one.
+    /// The policy, after reporting to it all points that were passed without a decision. The thread's next point asks the policy again.
     #[inline(always)]
     pub fn policy(&self) -> RefMut<'_, Option<AnyPolicy>> {
         if self.quiet.granted.get() > 0 {
@@ -34,13 +34,15 @@ impl Scheduler {
         self.policy().filter_map(|policy| policy.as_mut()?.search())
     }
 
-    /// The same for a notice that does not depend on the quiet points, which therefore go on.
+    /// The policy's search layer, without first reporting the points passed without a decision. For notifications that do not depend on
+    /// them.
     #[inline]
     pub fn unsettled_search(&self) -> Option<RefMut<'_, Search>> {
         self.policy.borrow_mut().filter_map(|policy| policy.as_mut()?.search())
     }
 
-    /// Tells the policy of the points that were passed. The thread may pass the rest.
+    /// Reports to the policy the points that were passed without a decision. The thread may still pass the remaining ones that were
+    /// granted.
     #[inline(never)]
     pub(super) fn settle_quiet(&self) {
         let quiet = &self.quiet;
@@ -59,18 +61,18 @@ impl Scheduler {
         }
     }
 
-    /// The running thread's next point is an ordinary one.
+    /// Ends the passing of points without a decision, so that the running thread's next scheduling point asks the policy.
     pub fn end_quiet_points(&self) {
         drop(self.policy());
     }
 
-    /// An observer needs every point from now on.
+    /// Disables quiet points (those passed without a decision) from now on, because an observer needs to see every scheduling point.
     pub fn watch_every_point(&self) {
         self.end_quiet_points();
         self.quiet.is_off.set(true);
     }
 
-    /// The thread has passed an ordinary point. Lets it pass further ones quietly, if it may.
+    /// Called after an ordinary scheduling point. Lets the thread pass further points without a decision, if that is allowed.
     #[inline(always)]
     pub(super) fn grant_quiet(&self, t: &Thread) {
         if self.searches.get() && !self.quiet.is_off.get() && (self.step.get() >= OBSERVED_STEPS || !search::observes())
@@ -89,20 +91,20 @@ impl Scheduler {
         self.quiet.is_alone.set(table::live() == 1);
     }
 
-    /// Whether the thread may pass its next point quietly, if the edge search can do without it.
+    /// Whether the thread may pass its next scheduling point without a decision, provided that the edge search does not need to see it.
     #[inline(always)]
     pub fn has_quiet_point(&self, t: &Thread) -> bool {
         self.quiet.left.get() > 0 && t.keep.get() == 0 && !signals::arrived()
     }
 
-    /// Whether the thread that has quiet points is the only one.
+    /// Whether the running thread was the only live one when it was allowed to pass scheduling points without a decision.
     #[inline(always)]
     pub fn is_quiet_alone(&self) -> bool {
         self.quiet.is_alone.get()
     }
 
-    /// Passes such a point. `detail` is what it adds to the hash, unless it is an [`Operation::Continue`]. `object` is that of an
-    /// operation that the edge search would have observed.
+    /// Passes one scheduling point without a decision. `detail` is what it adds to the schedule's hash, or `None` for an
+    /// [`Operation::Continue`]. `object` is the object of an operation that the edge search would have observed.
     #[inline(always)]
     pub fn pass_quiet_point(&self, t: &Thread, detail: Option<u64>, object: Option<u64>) {
         let quiet = &self.quiet;
@@ -119,7 +121,7 @@ impl Scheduler {
         clock::tick();
     }
 
-    /// Passes the point before this operation, if it is a quiet one.
+    /// Passes the scheduling point before this operation without a decision, if that is allowed. Returns whether it was.
     #[inline(always)]
     pub(super) fn passes_quietly(&self, t: &Thread, next: &Operation) -> bool {
         let may_be_quiet = matches!(

@@ -12,7 +12,7 @@ use crate::sched::state::{Scheduler, scheduler};
 use crate::thread::wait::Wait;
 use crate::thread::{Thread, table};
 
-/// The running thread reads a clock.
+/// Updates the stall time when the running thread reads a clock.
 pub fn clock_read(t: &Thread) {
     let s = scheduler();
     // A look visits every thread, so looks are as many ticks apart as there are threads.
@@ -22,7 +22,8 @@ pub fn clock_read(t: &Thread) {
 }
 
 impl Scheduler {
-    /// The running thread reads a clock, begins a timed wait, or finds it expired.
+    /// Updates the stall time when the running thread observes the time: it reads a clock, begins a timed wait, or finds that one has
+    /// expired.
     pub(super) fn look_at_time(&self, own: &Thread) {
         let is_contended = table::threads().any(|t| t.id != own.id && t.wait.get().holds(t));
         let (stalls, worked) = (&self.stalls, clock::worked());

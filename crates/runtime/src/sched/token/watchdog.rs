@@ -1,4 +1,4 @@
-//! The alarm that is a test's time limit. If it expires because threads are stuck, the run ends as that deadlock or hang.
+//! Handles an alarm that a test sets as its time limit. If it expires because threads are stuck, the run ends as that deadlock or hang.
 
 use crate::events::{self, Stuck};
 use crate::os::{clock, ending, family, peer, signals};
@@ -7,11 +7,11 @@ use crate::sched::{stall, stuck};
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, Thread, table};
 
-/// A program that handles an earlier alarm than this, in nanoseconds, is taken to use it as a timer.
+/// An alarm with a handler that is set for fewer nanoseconds than this is taken to be a timer, not a time limit.
 const SHORTEST_HANDLED: u64 = 1_000_000_000;
 
 impl Scheduler {
-    /// No thread can run, and time is about to jump to `deadline`.
+    /// Called when no thread can run and time is about to jump to `deadline`. If that is a test's alarm, checks for a deadlock or hang.
     pub(super) fn before_alarm(&self, deadline: u64) {
         if deadline != clock::timer_deadline() || peer::present() || table::all().count() < 2 {
             return;

@@ -1,6 +1,6 @@
-//! What the precompiled functions of the C++ libraries access in streams and trees. The layouts are part of their binary interfaces.
+//! Finds the bytes that precompiled functions of the C++ libraries access in streams and trees. The layouts are part of their ABIs.
 //!
-//! The addresses that these functions get are those of a call's objects.
+//! The addresses passed to this module's functions are those of the objects that the library call uses.
 
 use super::{Found, LOWEST_ADDRESS, load};
 
@@ -9,13 +9,13 @@ const WORD: u64 = 8;
 const PARENT: u64 = 8;
 const LEFT: u64 = 16;
 const RIGHT: u64 = 24;
-/// The sides of a node that lie ahead of a step and behind it.
+/// The offsets of a tree node's two child links, for an iterator step in this direction: first the one ahead, then the one behind.
 pub(super) const FORWARDS: [u64; 2] = [RIGHT, LEFT];
 pub(super) const BACKWARDS: [u64; 2] = [LEFT, RIGHT];
-/// No tree is deeper, unless a race has damaged it.
+/// The maximum depth to which a tree is followed. No tree is deeper, unless a race has damaged it.
 const MAX_DEPTH: usize = 128;
 
-/// The starts of the names of the buffer classes, which have no lock. A class of the program's may have one.
+/// The prefixes of the mangled names of the standard stream buffer classes, which have no lock. A class of the program's may have one.
 const BUFFERS: [&[u8]; 5] = [
     b"NSt7__cxx1115basic_stringbufI",
     b"St15basic_stringbufI",
@@ -24,13 +24,13 @@ const BUFFERS: [&[u8]; 5] = [
     b"NSt3__113basic_filebufI",
 ];
 
-/// The buffer of a stream, whose pointer has this offset in the stream's virtual base.
+/// The address of a stream's buffer. The pointer to it lies at `offset` in the stream's virtual base class.
 pub(super) unsafe fn buffer_of(stream: u64, offset: u64) -> u64 {
     // SAFETY: a stream's virtual table has the offset of that base three words before its functions.
     unsafe { load(stream.wrapping_add(load(load::<u64>(stream) - 3 * WORD)) + offset) }
 }
 
-/// The word at this offset in a buffer, if that is of a standard class.
+/// Reports the word at this offset in a stream buffer, if the buffer is of a standard class.
 pub(super) unsafe fn buffer(buffer: u64, offset: u64, found: Found<'_>) {
     let link = |address: u64, offset: u64| {
         // SAFETY: a buffer, its virtual table or its `type_info`. A class that was compiled without the latter has a null pointer.
@@ -44,7 +44,7 @@ pub(super) unsafe fn buffer(buffer: u64, offset: u64, found: Found<'_>) {
     }
 }
 
-/// The links to children that lead from a node to its neighbour in this direction.
+/// Reports the child links that an iterator reads to step from a tree node to its neighbour in this direction.
 pub(super) unsafe fn neighbour(node: u64, [ahead, behind]: [u64; 2], found: Found<'_>) {
     // SAFETY: the nodes of a tree. Only its header is red and its own grandparent.
     unsafe {
@@ -63,7 +63,7 @@ pub(super) unsafe fn neighbour(node: u64, [ahead, behind]: [u64; 2], found: Foun
     }
 }
 
-/// The links that get a node which is inserted below this parent.
+/// Reports the links that are written when a node is inserted into a tree below this parent.
 pub(super) unsafe fn insertion(parent: u64, header: u64, is_left: bool, found: Found<'_>) {
     if parent == header {
         return found(header + PARENT, 3 * WORD);

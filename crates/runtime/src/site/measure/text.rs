@@ -1,32 +1,32 @@
 //! How far the C library reads the strings that it compares, searches, parses and prints.
 //!
-//! The addresses that these functions get are those of a call's strings, so each is readable as far as that call reads it.
+//! The addresses passed to this module's functions are those of a library call's strings, so each is readable as far as that call reads it.
 
 use super::{Found, LOWEST_ADDRESS, load};
 use alloc::vec::Vec;
 use deadheat_wire::format::{self, Argument, Precision};
 use deadheat_wire::measure::FRACTION;
 
-/// The bytes from an address on, without an end.
+/// An endless iterator over the bytes from this address on.
 unsafe fn bytes(start: u64) -> impl Iterator<Item = u8> + Clone {
     // SAFETY: the caller takes only those that are readable.
     (start..).map(|address| unsafe { load::<u8>(address) })
 }
 
-/// The characters of a string.
+/// The bytes of a C string, without its terminator.
 unsafe fn characters(start: u64) -> impl Iterator<Item = u8> + Clone {
     // SAFETY: they end at the terminator.
     unsafe { bytes(start) }.take_while(|byte| *byte != 0)
 }
 
-/// The bytes up to and including the first that `is_last`, or else the limit.
+/// The number of bytes up to and including the first for which `is_last` holds, or `limit` if there is none before that.
 pub(super) unsafe fn until(start: u64, limit: u64, is_last: impl FnMut(u8) -> bool) -> u64 {
     // SAFETY: the call reads as far.
     let last = unsafe { bytes(start) }.take(limit as usize).position(is_last);
     last.map_or(limit, |at| at as u64 + 1)
 }
 
-/// The same for the first of two bytes. It skips aligned words, which never reach into another page.
+/// The number of bytes up to and including the first of the `wanted` bytes, at most `limit`. Reads aligned words, which never cross a page.
 pub(super) unsafe fn until_either(start: u64, limit: u64, wanted: [u8; 2]) -> u64 {
     const ONES: u64 = u64::MAX / 0xff;
     let has = |word: u64, byte: u8| {
@@ -51,7 +51,7 @@ pub(super) unsafe fn until_either(start: u64, limit: u64, wanted: [u8; 2]) -> u6
     limit
 }
 
-/// The bytes of a string that are compared with another, if `key` says which are equal.
+/// The number of bytes of the string `own` that a comparison with `other` reads. Two bytes are equal if `key` maps them to the same value.
 pub(super) unsafe fn compared(own: u64, other: u64, limit: u64, key: impl Fn(u8) -> u8) -> u64 {
     // SAFETY: the call reads both as far.
     unsafe {
@@ -62,7 +62,7 @@ pub(super) unsafe fn compared(own: u64, other: u64, limit: u64, key: impl Fn(u8)
     }
 }
 
-/// The number of a string's first characters that are in the set, or that are not.
+/// The number of a string's leading characters that are in the set (with `are_members`), or that are not in it.
 pub(super) unsafe fn span(string: u64, set: u64, are_members: bool) -> u64 {
     // SAFETY: both are strings.
     let (string, set) = unsafe { (characters(string), characters(set)) };
@@ -80,7 +80,7 @@ pub(super) unsafe fn token_end(string: u64, delimiters: u64) -> Option<u64> {
     }
 }
 
-/// The bytes of a string up to the end of the first occurrence of another, or else all.
+/// The number of bytes of a string up to the end of the first occurrence of `wanted`, or its whole size if there is none.
 pub(super) unsafe fn until_substring(string: u64, wanted: u64, key: impl Fn(u8) -> u8) -> u64 {
     // SAFETY: both are strings.
     unsafe {
@@ -97,7 +97,7 @@ pub(super) unsafe fn until_substring(string: u64, wanted: u64, key: impl Fn(u8) 
     }
 }
 
-/// The bytes of a number in this base, with the white space and the sign before it and one byte after it.
+/// The number of bytes read to parse a number in this base, including white space and a sign before it and one byte after it.
 pub(super) unsafe fn number(text: u64, base: u64) -> u64 {
     // SAFETY: the text is read only up to a byte that ends the number.
     unsafe {
@@ -124,7 +124,7 @@ pub(super) unsafe fn number(text: u64, base: u64) -> u64 {
     }
 }
 
-/// The bytes of a string that are printed with this precision. `previous` is the argument before it.
+/// The number of bytes of a string that `printf` reads with this precision. `previous` is the argument before the string.
 unsafe fn printed(string: u64, precision: Precision, previous: Option<i32>) -> u64 {
     let limit = match (precision, previous) {
         _ if string < LOWEST_ADDRESS => 0,
@@ -138,7 +138,7 @@ unsafe fn printed(string: u64, precision: Precision, previous: Option<i32>) -> u
     unsafe { until(string, limit, |byte| byte == 0) }
 }
 
-/// The bytes that a format prints of the argument with this number.
+/// The number of bytes that a `printf` format reads through the argument with this number. 0 unless it prints that as a string.
 pub(super) unsafe fn format_argument(argument: u64, format: u64, number: usize) -> u64 {
     // SAFETY: the format is a string, and so is an argument that it prints as one.
     unsafe {
@@ -159,7 +159,7 @@ struct List {
 }
 
 impl List {
-    /// The ends of the saved registers of each kind.
+    /// The offsets at which the integer and the floating-point registers end in the register save area of a `va_list`.
     const INTEGERS_END: u32 = 48;
     const FLOATS_END: u32 = 176;
 
@@ -182,7 +182,7 @@ impl List {
     }
 }
 
-/// The strings of a `va_list` that a format prints.
+/// Reports the bytes of each string in a `va_list` that a `printf` format prints.
 pub(super) unsafe fn format_strings(list: u64, format: u64, found: Found<'_>) {
     // SAFETY: the list has the arguments that the format takes.
     unsafe {
