@@ -67,8 +67,7 @@ pub struct SampledUse {
     pub writes: bool,
     /// Whether the operations are atomic or take a lock.
     pub synchronises: bool,
-    /// Each thread that made such an operation, with a bit set of the threads that existed concurrently. Thread numbers are taken modulo
-    /// 64.
+    /// Each thread that made such an operation, with a bit set of the threads that existed concurrently. Thread numbers are modulo 64.
     pub threads: Vec<(u8, u64)>,
 }
 
