@@ -45,7 +45,7 @@ impl Target {
 #[derive(Clone, Copy)]
 pub struct Write {
     pub event: u32,
-    /// The write's rank in modification order as the script gives it, or `u32::MAX` if it gives none.
+    /// The write's rank in modification order, from the script. If the script gives none, it is that of the preceding write, or 0.
     pub rank: u32,
     /// Whether the write is in the store histories used for stale reads. What a futex call does to its word is not.
     pub is_atomic: bool,
