@@ -1,4 +1,4 @@
-//! Recognises a CMake, Meson, Make or Python project by its source directory, and builds it privately.
+//! Recognises a CMake, Meson, Make or Python project by its source directory, and builds it in a private copy of the sources.
 
 mod cmake;
 mod make;
@@ -22,31 +22,31 @@ use std::io;
 use std::path::{Path, PathBuf};
 use steps::Steps;
 
-/// The file in deadheat's directory in the project that says how the build was configured.
+/// The name of the file, in deadheat's directory in the project, that records how the build was configured.
 const SETTINGS: &str = "settings.json";
 
 /// A build system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// It has `CMakeLists.txt`.
+    /// A project with a `CMakeLists.txt`.
     CMake,
-    /// It has `meson.build`.
+    /// A project with a `meson.build`.
     Meson,
-    /// It has a makefile, or a script that writes one.
+    /// A project with a makefile, or with a `configure` script that writes one.
     Make,
-    /// It is a Python package with an extension module.
+    /// A Python package with an extension module.
     Python,
 }
 
-/// A project, and all that its build depends on apart from the sources. If any of it changes, the build starts again.
+/// A project, and all that its build depends on apart from the sources. If any of it changes, the project is built from scratch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Project {
-    /// Its build system.
+    /// The project's build system.
     pub kind: Kind,
     source: OsString,
     /// The user's arguments for `cmake`, `meson setup`, `make` or `pip install`.
     arguments: Vec<OsString>,
-    /// The path of deadheat, its size and its time of modification, and the compiler that it uses.
+    /// Identifies the tools of the build: the path, size and modification time of deadheat, and the compiler that it uses.
     tool: String,
     /// The user's choice among the configurations of a multi-configuration generator.
     #[serde(default)]
@@ -61,35 +61,35 @@ pub struct Project {
 pub enum Built {
     /// A build directory that lists its tests.
     Directory {
-        /// The build system that has made it.
+        /// The build system that has made the build directory.
         system: BuildSystem,
-        /// Its path.
+        /// The path of the build directory.
         directory: PathBuf,
-        /// The configuration that was built, if it has several.
+        /// The configuration that was built, if the build directory has several.
         configuration: Option<String>,
         /// Whether only the targets of some tests were built.
         is_partial: bool,
     },
-    /// A command that builds and runs the tests in a directory, after the words of the launcher.
+    /// A command that builds and runs the tests in a directory. It must be prefixed with `launcher`.
     Command {
-        /// The words that make a command a step of the private build.
+        /// The prefix that makes a command run as a step of the private build.
         launcher: Vec<OsString>,
-        /// The command.
+        /// The test command and its arguments.
         words: Vec<OsString>,
-        /// The copy of the sources.
+        /// The private copy of the sources, in which the command runs.
         directory: PathBuf,
     },
-    /// A package that is installed for an interpreter.
+    /// A Python package that is installed in a private virtual environment.
     Package {
-        /// The interpreter of the private environment.
+        /// The interpreter of the private virtual environment.
         interpreter: PathBuf,
-        /// The copy of the sources.
+        /// The private copy of the sources.
         directory: PathBuf,
     },
 }
 
 impl Project {
-    /// The project whose top directory this is. Without `arguments`, it has those of its last build.
+    /// Recognises the project whose top directory is `source`. If `arguments` is `None`, the arguments of its last build are used.
     pub fn recognise(source: &Path, arguments: Option<&[OsString]>) -> Option<Project> {
         let has = |name: &str| source.join(name).is_file();
         let kind = match () {
@@ -118,7 +118,7 @@ impl Project {
         })
     }
 
-    /// The project whose build has this program or working directory, with the settings of that build.
+    /// The project whose private build contains this program or working directory, with the settings of that build.
     pub fn of_program(path: &Path) -> Option<Project> {
         let in_project = || {
             Some(
@@ -142,7 +142,7 @@ impl Project {
         serde_json::from_slice(&fs::read(source.join(PROJECT_BUILD).join(SETTINGS)).ok()?).ok()
     }
 
-    /// Its source directory.
+    /// The project's source directory.
     pub fn source(&self) -> &Path {
         self.source.as_ref()
     }
@@ -157,8 +157,8 @@ impl Project {
         })
     }
 
-    /// Builds what a program needs again after a change. If only the whole test command can show whether the program is still a
-    /// test, that command is returned instead, for the caller to run.
+    /// Rebuilds what a program needs after a change. If only the whole test command can show whether the program is still a test, that
+    /// command is returned instead, for the caller to run.
     pub fn rebuild(&self, program: &Path) -> Result<Option<Built>, Refusal> {
         match self.kind {
             Kind::Make => self.with_steps(|steps, _| make::rebuild(steps, program)),
@@ -214,7 +214,7 @@ impl Project {
         Ok(change)
     }
 
-    /// Whether one of the user's arguments has this text.
+    /// Whether one of the user's build arguments contains this text.
     fn is_given(&self, text: &str) -> bool {
         self.arguments.iter().any(|word| word.to_string_lossy().contains(text))
     }

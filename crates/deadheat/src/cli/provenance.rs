@@ -21,7 +21,8 @@ fn git(directory: &Path, arguments: &[&str]) -> Option<String> {
         .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// The checkout that holds the report's first source file, or else the working directory.
+/// The project name, commit and date for a report. They describe the git checkout that holds the report's first source file, or else the
+/// working directory.
 pub fn of(report: Option<&Report>) -> Provenance {
     let located = report
         .iter()

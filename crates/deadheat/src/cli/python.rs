@@ -13,7 +13,7 @@ const LAUNCHER: &str = deadheat_campaign::confirm::PYTHON_LAUNCHER;
 /// The script beside the launcher that runs pytest.
 pub const PYTEST_SCRIPT: &str = "deadheat_pytest.py";
 const VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 15);
-/// The launcher's frames count as the system's.
+/// The directory that the launcher's debug information names for its sources, so that its stack frames count as system code.
 const SOURCE_DIRECTORY: &str = "/usr/share/deadheat/python";
 
 macro_rules! sources {
@@ -48,7 +48,7 @@ pub enum PythonError {
     Build(PathBuf, io::Error),
 }
 
-/// What `describe.py` prints.
+/// The facts about a Python interpreter that `describe.py` prints.
 #[derive(Debug, Deserialize, Hash)]
 struct Interpreter {
     implementation: String,

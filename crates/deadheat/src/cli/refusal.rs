@@ -1,18 +1,18 @@
-//! How a command ends that cannot do its work.
+//! The error messages and exit statuses of a command that cannot do its work.
 
 use deadheat_campaign::HuntError;
 use deadheat_campaign::report::exit;
 use deadheat_campaign::report::reading::printable_lines;
 use std::process::ExitCode;
 
-/// Tells an error and what it means for the exit status.
+/// Prints an error, and returns the exit status for a command that could not finish.
 pub(super) fn failed(error: &dyn std::fmt::Display) -> ExitCode {
     let error = printable_lines(&error.to_string());
     anstream::eprintln!("deadheat: error: {error}");
     ExitCode::from(exit::FAILED)
 }
 
-/// Tells that the command was used wrongly.
+/// Prints a usage error, and returns the exit status for wrong usage.
 pub(super) fn misused(error: &dyn std::fmt::Display) -> ExitCode {
     let error = printable_lines(&error.to_string());
     anstream::eprintln!("deadheat: error: {error}\n\nFor more information, try '--help'.");
@@ -25,13 +25,13 @@ pub enum Refusal {
     /// The command was used wrongly.
     #[error("{0}")]
     Usage(String),
-    /// It could not be done.
+    /// The command could not do its work.
     #[error("{0}")]
     Failed(String),
 }
 
 impl Refusal {
-    /// Prints it and gives the exit status.
+    /// Prints the error, and returns the exit status for it.
     pub fn exit(&self) -> ExitCode {
         match self {
             Refusal::Usage(text) => misused(text),

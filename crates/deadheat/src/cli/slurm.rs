@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// How often tasks that were killed are submitted again.
+/// The maximum number of times that tasks which were killed are submitted again.
 const RETRIES: u32 = 2;
 /// The queue is read at 1/N of the time waited so far, within these limits, to spare the controller.
 const POLL_DIVISOR: u32 = 10;
@@ -100,7 +100,7 @@ impl Submission<'_> {
         Ok(())
     }
 
-    /// Waits until the queue has none of the jobs. An interrupt cancels them.
+    /// Waits until none of this command's jobs is in Slurm's queue. An interrupt cancels the jobs.
     fn wait(&mut self) -> Result<(), Refusal> {
         let (begun, mut answered) = (Instant::now(), Instant::now());
         let (mut cancelled, mut shown) = (None::<Instant>, None);
@@ -150,7 +150,7 @@ impl Submission<'_> {
         (1..=self.count).filter(|index| !finished.contains(index)).collect()
     }
 
-    /// Whether `--fail-fast` has its finding.
+    /// Whether a shard has delivered a finding that ends the job under `--fail-fast`.
     fn has_enough(&self) -> bool {
         let mut headers = self.delivered.values().flatten();
         headers.any(|header| is_enough(header, self.request.enough))
@@ -162,7 +162,7 @@ impl Submission<'_> {
         }
     }
 
-    /// Merges here too, since the merge job may have been cancelled or lost.
+    /// Merges the shards' stores and prints the report. It does not rely on the merge job, which may have been cancelled or lost.
     fn conclude(self) -> Result<ExitCode, Refusal> {
         let unfinished = self.unfinished();
         let is_enough = self.has_enough();

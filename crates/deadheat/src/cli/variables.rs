@@ -5,7 +5,7 @@ use deadheat_campaign::input::Input;
 use deadheat_campaign::report::reading::printable;
 use std::path::Path;
 
-/// Names the variables whose values anybody can read who gets the store.
+/// Prints the names of the environment variables whose values the store keeps, and which anybody who gets the store can therefore read.
 pub fn list_kept(store: &Path) {
     let names = Store::read(store).and_then(|store| store.kept_variables());
     let names = Vec::from_iter(names.unwrap_or_default());
@@ -17,7 +17,7 @@ pub fn list_kept(store: &Path) {
     }
 }
 
-/// Names the variables that the recorded runs had, and that neither the store nor this process has a value for.
+/// Warns about the environment variables that the recorded runs had, but that neither the store nor this process has a value for.
 pub fn warn_of_missing(input: &Input) {
     let names = input.missing_variables();
     if !names.is_empty() {

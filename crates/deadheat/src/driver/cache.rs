@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 pub use deadheat_campaign::confirm::user_cache::directory;
 
-/// The entry of this kind for `key`. If it is missing, `make` fills it while other processes wait.
+/// The directory of the cache entry of this kind for `key`. If the entry is missing, `make` fills it while other processes wait.
 pub fn entry(kind: &str, key: impl Hash, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);

@@ -1,4 +1,4 @@
-//! Which clang compiles the user's code, and its version.
+//! Finds the clang that compiles the user's code, and its version.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -19,14 +19,14 @@ pub const SUPPORTED: [u32; 5] = [USUAL, 23, 21, 20, 19];
 /// An installed clang.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Clang {
-    /// The program.
+    /// The path of the clang executable.
     pub path: PathBuf,
-    /// The major version of its LLVM.
+    /// The major version of the LLVM that this clang is built on.
     pub major: u32,
 }
 
 impl Clang {
-    /// `$DEADHEAT_CLANG`, else a supported version, else the `clang` on the path.
+    /// Finds the clang to use: `$DEADHEAT_CLANG`, or else an installed version that has a pass, or else the `clang` on `PATH`.
     pub fn find() -> Result<Clang, DriverError> {
         match std::env::var_os("DEADHEAT_CLANG").filter(|name| !name.is_empty()) {
             Some(name) => Clang::named(&name)
@@ -52,7 +52,7 @@ impl Clang {
         Ok(newer.and_then(Clang::installed).unwrap_or(chosen))
     }
 
-    /// The directory that holds its `bin`, `include` and `lib`.
+    /// The installation prefix of this clang: the directory that holds its `bin`, `include` and `lib`.
     pub fn prefix(&self) -> Option<PathBuf> {
         Some(self.path.canonicalize().ok()?.ancestors().nth(2)?.to_owned())
     }
@@ -66,7 +66,7 @@ impl Clang {
         Some(Clang { path, major })
     }
 
-    /// A program that does not say which clang it is, such as a wrapper, is taken for the usual version.
+    /// Finds the clang with this name or path. A program that does not report a clang version, such as a wrapper, is assumed to be `USUAL`.
     fn named(name: &OsStr) -> Option<Clang> {
         let path = which_other(name)?;
         let asked = || {
@@ -80,8 +80,8 @@ impl Clang {
 
 /// A compiler's command, with the options that make it use the system's headers and libraries.
 ///
-/// Only conda's clang needs any. It would use a root directory of its own, in which a project finds none of its dependencies.
-/// conda's root still serves where the system has no headers, and a `--sysroot` of the user's comes later and wins.
+/// Only conda's clang needs such options. It would use a sysroot of its own, in which a project finds none of its dependencies. conda's
+/// sysroot is still used if the system has no headers, and a `--sysroot` from the user comes later and wins.
 pub fn command_words(compiler: &Path, arguments: &[OsString]) -> Vec<OsString> {
     let mut words = vec![OsString::from(compiler)];
     let is_clang = compiler
@@ -109,7 +109,8 @@ pub fn command_words(compiler: &Path, arguments: &[OsString]) -> Vec<OsString> {
     words
 }
 
-/// The same as a command, which does not have the `arguments` yet.
+/// A `Command` for a compiler, with the options that make it use the system's headers and libraries. `arguments` only influence those
+/// options; the caller must still add them.
 pub fn command(compiler: &Path, arguments: &[OsString]) -> Command {
     let mut command = Command::new(compiler);
     command.args(&command_words(compiler, arguments)[1..]);
@@ -139,7 +140,7 @@ fn comment(file: &Path) -> Option<Vec<u8>> {
     Some(file.section_by_name(".comment")?.data().ok()?.to_vec())
 }
 
-/// The newest clang that has compiled a part of an object file or a program.
+/// The major version of the newest clang that has compiled a part of an object file or a program.
 fn compiled_by(file: &Path) -> Option<u32> {
     version_in(&comment(file)?)
 }

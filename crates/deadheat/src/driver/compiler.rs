@@ -10,14 +10,14 @@ use super::frontend::Frontend;
 use super::language::Language;
 use super::llvm_parts;
 
-/// How code is compiled.
+/// The chosen compiler, and the way in which it instruments code.
 #[derive(Debug)]
 pub struct Compiler {
-    /// The program to run.
+    /// The compiler executable to run.
     pub program: PathBuf,
     /// The front end in use.
     pub frontend: Frontend,
-    /// The pass, with [`Frontend::Pass`].
+    /// The path of the LLVM pass plugin, if the front end is [`Frontend::Pass`].
     pub pass: Option<PathBuf>,
     /// Why the pass is not used although it was wanted.
     no_pass: Option<String>,
@@ -53,7 +53,7 @@ impl Compiler {
         }
     }
 
-    /// The compiler that answers options such as `--version`. No pass is built for that.
+    /// The compiler that answers queries such as `--version`. These need no pass.
     pub fn for_questions(wanted: Frontend, language: Language) -> Result<Compiler, DriverError> {
         let Ok(program) = wanted.compiler(language) else {
             return Compiler::choose(wanted, language);
@@ -74,7 +74,7 @@ impl Compiler {
             .unwrap_or_default()
     }
 
-    /// What the user loses by a fallback.
+    /// If the pass is not available, a message that says why, what the user loses, and how to get the pass.
     pub fn fallback(&self) -> Option<String> {
         Some(format!(
             "{}, so {} instruments the code for ThreadSanitizer's interface. {SANITIZER_LOSSES}. To get the full tool: {}",

@@ -1,4 +1,4 @@
-//! The runtime, the pass and the other parts, where `cargo install` has put them into the executable (see `build.rs`).
+//! Unpacks the runtime, the pass and the other parts, if `cargo install` has embedded them in the executable (see `build.rs`).
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 /// Why a driver could not do its work; the text tells the user what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum DriverError {
-    /// No compiler to call.
+    /// No usable C or C++ compiler was found.
     #[error("{0}")]
     NoClang(String),
-    /// No Rust compiler to call, or not one that the plugin fits.
+    /// No Rust compiler was found, or none that the pass plugin is compatible with.
     #[error("{0}")]
     NoRustc(String),
     /// A part of deadheat itself is missing.
@@ -16,7 +16,7 @@ pub enum DriverError {
     PartMissing {
         /// File name of the part.
         name: &'static str,
-        /// Where it was looked for.
+        /// The directory in which the part was looked for.
         directory: PathBuf,
     },
     /// The command line asks for what cannot be combined with deadheat.
@@ -27,7 +27,7 @@ pub enum DriverError {
     Start {
         /// The program that was to be run.
         program: PathBuf,
-        /// What the system said.
+        /// The error from the operating system.
         source: std::io::Error,
     },
 }

@@ -7,7 +7,7 @@ use super::installation::which;
 use super::llvm_parts;
 use super::rust::toolchain::{self, Toolchain};
 
-/// The command that gives Rust code the pass.
+/// The command that installs a Rust toolchain with which deadheat's LLVM pass works.
 pub const INSTALL_RUST: &str = "rustup default 1.100";
 
 /// The command that installs a clang with a pass on this system.
@@ -32,7 +32,7 @@ pub fn install_clang() -> String {
     }
 }
 
-/// The command that gives C and C++ code the pass, if it lacks that now.
+/// The command that the user must run so that C and C++ code is compiled with deadheat's LLVM pass. `None` if it already is.
 pub fn command_for_c() -> Option<String> {
     let has_pass = Clang::find().is_ok_and(|clang| llvm_parts::pass(clang.major).is_ok());
     (!has_pass).then(|| match Clang::with_pass() {

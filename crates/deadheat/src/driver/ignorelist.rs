@@ -1,4 +1,4 @@
-//! `-fsanitize-ignorelist`: the lists of a command line, in the encoding that clang reads.
+//! Finds the `-fsanitize-ignorelist` files of a command line, and converts them to the encoding that clang reads.
 
 use super::cache;
 use super::command_line::{Argument, CommandLine};
@@ -14,7 +14,7 @@ fn file_of(option: &str) -> Option<&str> {
         .or_else(|| option.strip_prefix("-fsanitize-blacklist="))
 }
 
-/// The lists that are in force.
+/// The ignore lists that are in force for this command line.
 pub fn files(line: &CommandLine) -> Vec<&str> {
     let mut files = Vec::new();
     for option in line.options() {

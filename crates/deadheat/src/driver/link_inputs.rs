@@ -1,5 +1,5 @@
-//! The hash of a link's options and of the inputs that the pass has not described: objects of other compilers, of the
-//! assembler or of an earlier pass, linker scripts, and the runtime. It is part of the footprint of every test.
+//! Hashes a link's options and the inputs that the pass has not described: objects from other compilers, from the assembler or from an
+//! earlier pass, linker scripts, and the runtime. The hash is part of every test's footprint, the record of what the test depends on.
 //!
 //! Only contents count, since build tools give their files temporary names.
 
@@ -42,7 +42,7 @@ pub fn digest(words: &[OsString], files: &[PathBuf]) -> io::Result<LinkDigest> {
     })
 }
 
-/// A word of the command line without the existing path that it ends in; none if it is only a path.
+/// Strips an existing path from the end of a command-line word. Returns `None` if the word is only a path.
 fn without_path(word: &[u8]) -> Option<&[u8]> {
     let exists = |path: &[u8]| Path::new(OsStr::from_bytes(path)).exists();
     if !word.starts_with(b"-") {
@@ -103,8 +103,8 @@ impl Inputs {
     }
 }
 
-/// Whether the pass has described all of an object. `ld -r` and `objcopy` can add to one; unlike LLVM, they keep the names of
-/// sections in a table of their own.
+/// Whether the pass has described all contents of an object file. `ld -r` and `objcopy` can add undescribed contents. They are recognised
+/// because, unlike LLVM, they keep section names in a separate table.
 fn is_described(object: &object::File<'_>) -> bool {
     object.section_by_name(link_digest::GLOBALS).is_some() && object.section_by_name(".shstrtab").is_none()
 }

@@ -5,7 +5,7 @@ use memchr::{memchr, memmem, memrchr};
 /// An input section as a map names it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct InputSection {
-    /// The object, or `archive(member)`.
+    /// The object file that the section comes from, or `archive(member)`.
     pub file: String,
     pub name: String,
     pub size: u64,
@@ -38,7 +38,8 @@ fn hexadecimal(word: &str) -> Option<u64> {
     u64::from_str_radix(word.strip_prefix("0x").unwrap_or(word), 16).ok()
 }
 
-/// lld writes `ADDRESS ADDRESS SIZE ALIGNMENT FILE:(SECTION)`. mold writes `0xADDRESS SIZE ALIGNMENT`, with a decimal size.
+/// Parses a section's line in a map of lld, `ADDRESS ADDRESS SIZE ALIGNMENT FILE:(SECTION)`, or of mold, which starts with `0xADDRESS SIZE
+/// ALIGNMENT` and has a decimal size.
 fn of_lld(line: &str) -> Option<(InputSection, u64)> {
     let (line, name) = line.strip_suffix(')')?.rsplit_once(":(")?;
     let (address, rest) = word(line)?;
@@ -51,7 +52,8 @@ fn of_lld(line: &str) -> Option<(InputSection, u64)> {
     Some((InputSection { file, name, size }, hexadecimal(address)?))
 }
 
-/// bfd and gold write ` SECTION 0xADDRESS 0xSIZE FILE`. A long name has the line before to itself.
+/// Parses a section's line in a map of bfd or gold: ` SECTION 0xADDRESS 0xSIZE FILE`. A long section name stands alone on the previous
+/// line.
 fn of_bfd(previous: &str, line: &str) -> Option<(InputSection, u64)> {
     let (name, rest) = match word(line)? {
         (first, _) if first.starts_with("0x") => (previous.trim(), line),

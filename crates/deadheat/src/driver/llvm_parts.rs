@@ -13,7 +13,7 @@ use super::rust::toolchain::{self, Toolchain};
 /// Why there is no pass for a version of LLVM.
 #[derive(Debug, thiserror::Error)]
 pub enum Unavailable {
-    /// Nobody has ported it.
+    /// The pass has not been ported to this version of LLVM.
     #[error("deadheat has no pass for LLVM {0} (it has one for 19 to 23)")]
     Unsupported(u32),
     /// The installation was built from source, on a machine without that version's headers.
@@ -41,7 +41,7 @@ fn part(major: u32, name: &str) -> Result<PathBuf, Unavailable> {
 /// A shared library of LLVM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Llvm {
-    /// Its major version.
+    /// The major version of LLVM.
     pub major: u32,
     /// The library's path, or a name that the loader looks for in the system's directories.
     pub library: PathBuf,
@@ -67,7 +67,7 @@ impl Llvm {
         }
     }
 
-    /// The library of the user's rustc, if these files have Rust code whose bitcode the clang cannot read.
+    /// The LLVM library of the user's rustc, if these files have Rust code whose bitcode is too new for `clang` to read.
     pub fn of_newer_rustc(files: &[PathBuf], clang: Option<&Clang>) -> Option<Llvm> {
         files.iter().any(|file| clang::has_rust(file)).then_some(())?;
         let llvm = Toolchain::of(&toolchain::rustc().ok()?).ok()?.llvm_library().ok()?;
@@ -87,7 +87,7 @@ impl Llvm {
     }
 }
 
-/// The command of the worker that reads the bitcode in these files, or what the user must install.
+/// The command that starts the lowering worker for the bitcode in these files. The error says what the user must install.
 pub fn worker(files: &[PathBuf]) -> Result<Vec<OsString>, String> {
     let clang = Clang::for_bitcode(files).ok().filter(|clang| pass(clang.major).is_ok());
     // LLVM reads the bitcode of older versions.

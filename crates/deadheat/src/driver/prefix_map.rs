@@ -15,7 +15,8 @@ use super::command_line::{CommandLine, Content};
 use super::link_record::{InputKind, LinkRecord};
 
 const OPTIONS: [&str; 2] = ["-ffile-prefix-map=", "-fdebug-prefix-map="];
-/// The kernel refuses an environment variable of 128 KiB or more.
+/// The limit, in bytes, on the variable that gives the pass the mapped names. The kernel refuses an environment variable of 128 KiB or
+/// more.
 const LONGEST_VARIABLE: usize = 100_000;
 
 /// The value of a mapping option that makes reports name the original sources, for a compiler in a private build.
@@ -48,7 +49,7 @@ pub fn for_pass(line: &CommandLine) -> Option<(&'static str, OsString)> {
     (!mappings.is_empty()).then(|| (MAPPED_NAMES_VARIABLE, names.into()))
 }
 
-/// Removes the checkout's path from a record, if the link or its first instrumented object maps prefixes.
+/// Removes the checkout's path from a link record, if the link or its first instrumented object uses a prefix map.
 pub fn make_relative(record: &mut LinkRecord) {
     let (options, arguments): (Vec<_>, Vec<_>) = record.arguments.iter().cloned().partition(|a| mapping(a).is_some());
     let mut objects = record

@@ -23,36 +23,38 @@ use std::process::Command;
 
 /// The directory in a project that has the settings of its build, and a link to that build.
 pub const PROJECT_BUILD: &str = ".deadheat-build";
-/// The link in the directory of a build to deadheat's directory in the project. The build is removed once that is gone.
+/// The name of the link from a private build's directory to deadheat's directory in the project. The build is removed once the link's
+/// target is gone.
 const OWNER: &str = "owner";
 
 /// The file in the directory of a build that has [`PrivateBuild::scripts_hash`].
 const SCRIPTS: &str = "scripts-hash";
 
-/// What a kind of build needs.
+/// The requirements of a kind of build on its private copy of the project and on its compilers.
 #[derive(Clone, Debug, Default)]
 pub struct Needs {
-    /// The build knows the dependencies of its outputs. Any other gets no old binaries, and a new copy after each change.
+    /// Whether the build tracks the dependencies of its outputs. If not, its copy gets no old binaries, and is made again after each
+    /// change.
     pub is_incremental: bool,
-    /// Compilers that the build names by their paths are replaced by deadheat's.
+    /// Whether compilers that the build names by their paths are replaced by deadheat's.
     pub replaces_compilers: bool,
-    /// A definition of `NDEBUG` on a compiler's command line is undone.
+    /// Whether a definition of `NDEBUG` on a compiler's command line is undone.
     pub keeps_assertions: bool,
     /// A directory of the user's own build, which is not copied.
     pub ordinary_build: Option<PathBuf>,
 }
 
-/// The private build of one project.
+/// The build of one project in a private copy of its sources, which lies in the user's cache.
 #[derive(Clone, Debug)]
 pub struct PrivateBuild {
-    /// Its directory in the cache.
+    /// The directory of this build in the user's cache.
     directory: PathBuf,
     project: PathBuf,
     /// deadheat's directory in the project, which stays writable.
     own: PathBuf,
 }
 
-/// The user's file of which this is the copy, if it is part of a private build.
+/// The user's original file for a path in a private build's copy. `None` if the path is not part of a private build.
 pub fn original(copy: &Path) -> Option<PathBuf> {
     let is_root =
         |path: &&Path| path.ends_with(ROOT) && path.ancestors().nth(2).is_some_and(|all| all.ends_with(BUILDS));
@@ -64,7 +66,8 @@ fn below(root: &Path, original: &Path) -> PathBuf {
 }
 
 impl PrivateBuild {
-    /// The build of a project, which belongs to deadheat's directory `own`. Other processes wait while the file is open.
+    /// Opens and locks the private build of a project, which belongs to deadheat's directory `own`. Other processes wait while the returned
+    /// lock file is open.
     pub fn claim(project: &Path, own: &Path) -> io::Result<(PrivateBuild, File)> {
         let builds = cache::directory()?.join(BUILDS);
         let unusable = |error| io::Error::other(format!("{}: {error}; set DEADHEAT_CACHE", builds.display()));
@@ -100,22 +103,22 @@ impl PrivateBuild {
         self.directory.join(ROOT)
     }
 
-    /// Where the copy of a canonical path is.
+    /// The path in this build of the copy of `original`, which must be canonical.
     pub fn copy_of(&self, original: &Path) -> PathBuf {
         below(&self.root(), original)
     }
 
-    /// A place for other things that the build makes, which outlasts a new copy.
+    /// A path beside the copy for other files that the build makes. Such files are kept when the copy is made again.
     pub fn beside(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 
-    /// Has the next update make a new copy.
+    /// Makes the next update copy the project from scratch.
     pub fn invalidate(&self) -> io::Result<()> {
         copy::invalidate(&self.directory)
     }
 
-    /// Brings the copy up to date.
+    /// Brings the private copy of the project up to date, and returns what kind of change that was.
     pub fn update(&self, needs: &Needs) -> io::Result<Change> {
         let mut writable = step::tool_directories(&self.project);
         writable.extend([self.directory.clone(), self.own.clone()]);
@@ -132,23 +135,23 @@ impl PrivateBuild {
         copy::update(&self.directory, &self.root(), &listing, needs.is_incremental)
     }
 
-    /// A text that changes with any file of the project that is neither compiled nor a binary, as of the last update.
+    /// A hash of the project's files that are neither compiled nor binaries, such as makefiles and scripts, as of the last update.
     pub fn scripts_hash(&self) -> io::Result<String> {
         fs::read_to_string(self.directory.join(SCRIPTS))
     }
 
-    /// Takes the build's changes to copied files as its own, so that the next update keeps them.
+    /// Accepts the changes that the build has made to copied files, so that the next update keeps them.
     pub fn settle(&self) -> io::Result<()> {
         copy::settle(&self.directory, &self.root())
     }
 
-    /// The words before a command that make it a step of this build.
+    /// The prefix that makes a command run as a step of this private build.
     pub fn launcher(&self) -> Vec<OsString> {
         let tool = installation::bin().join("deadheat");
         vec![tool.into(), step::COMMAND.into(), self.directory.clone().into()]
     }
 
-    /// A step of this build.
+    /// A command that runs `program` as a step of this private build.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let launcher = self.launcher();
         let mut command = Command::new(&launcher[0]);

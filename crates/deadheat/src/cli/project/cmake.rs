@@ -140,7 +140,8 @@ fn build_targets(steps: &Steps<'_>, model: &CodeModel, targets: &[&Target]) -> R
     steps.run(build.args(targets.iter().map(|target| &target.name)))
 }
 
-/// The tests with their targets. CTest's JSON has no command for a test that is not built, but its verbose text names the file.
+/// The tests that CTest lists, each with its targets. CTest's JSON has no command for a test that is not built, but its verbose text names
+/// the file.
 fn listed(steps: &Steps<'_>, model: &CodeModel) -> Result<Vec<Listed>, Refusal> {
     let configuration = model.configuration.as_deref();
     let tests = BuildSystem::CMake.tests(&steps.directory, configuration, &mut Vec::new());

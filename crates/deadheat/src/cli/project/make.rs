@@ -7,13 +7,13 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
-/// The names of a makefile.
+/// The file names under which `make` looks for a makefile.
 pub(super) const FILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
 
 /// The file beside the copy that has the hash of the project's makefiles and scripts at the last `deadheat test`.
 const TESTED_SCRIPTS: &str = "tested-scripts";
 
-/// Configures the copy for a test of the project, and returns the test command.
+/// Configures the private copy of a Make project for testing, and returns the test command.
 pub(super) fn prepare(steps: &Steps<'_>) -> Result<Built, Refusal> {
     let noted = steps
         .private
@@ -36,8 +36,8 @@ fn test_command(steps: &Steps<'_>) -> Result<Built, Refusal> {
     })
 }
 
-/// Builds a program again. Unless the makefile shows a shorter way, that takes the test target, which runs the tests too.
-/// After a change of a makefile or a script, the tests may be other ones, so the test command is returned and nothing is built.
+/// Rebuilds a program. Unless the makefile shows a shorter way, this makes the test target, which runs the tests too. After a change of a
+/// makefile or a script, the set of tests may differ, so the test command is returned and nothing is built.
 pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<Option<Built>, Refusal> {
     if fs::read_to_string(steps.private.beside(TESTED_SCRIPTS)).ok() != steps.private.scripts_hash().ok() {
         return test_command(steps).map(Some);
@@ -63,7 +63,7 @@ pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<Option<Built>
     }
 }
 
-/// Returns the test target, and the output of `make -p`.
+/// Runs `configure` if there is no makefile yet. Returns the name of the test target, and the output of `make -p`.
 fn configure(steps: &Steps<'_>) -> Result<(&'static str, String), Refusal> {
     let directory = &steps.directory;
     if !FILES.iter().any(|name| directory.join(name).is_file()) {
@@ -89,7 +89,7 @@ fn configure(steps: &Steps<'_>) -> Result<(&'static str, String), Refusal> {
     Ok((target, database))
 }
 
-/// The prerequisites of a target, and whether it is phony.
+/// The prerequisites of a target, and whether it is phony, according to `database`, the output of `make -p`.
 fn rule<'d>(database: &'d str, target: &str) -> Option<(&'d str, bool)> {
     let mut entries = database
         .split("\n\n")

@@ -17,7 +17,7 @@ struct MesonOption {
 
 #[derive(Deserialize)]
 struct MesonTest {
-    /// The ids of its targets.
+    /// The ids of the targets that the test depends on.
     depends: Vec<String>,
     cmd: Vec<PathBuf>,
 }

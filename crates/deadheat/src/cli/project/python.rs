@@ -1,5 +1,5 @@
-//! Builds a Python extension, and installs it into a virtual environment of its own. That environment borrows the packages of
-//! the user's, which stays as it is.
+//! Builds a Python extension, and installs it into a private virtual environment. That environment borrows the packages of the user's
+//! environment, which is not changed.
 
 use super::Built;
 use super::steps::Steps;
@@ -10,12 +10,12 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-/// Prints the directories of an interpreter's packages, and its version.
+/// A Python script that prints the directories of an interpreter's packages, and its version.
 const DESCRIBE: &str = "import site, sys; print(*[p for p in sys.path if p in site.getsitepackages() + [site.getusersitepackages()]], \
                         f'# {sys.executable} {sys.hexversion}', sep='\\n')";
-/// Prints the directory into which an environment installs.
+/// A Python script that prints the directory into which an environment installs packages.
 const OWN_PACKAGES: &str = "import sysconfig; print(sysconfig.get_path('purelib'), end='')";
-/// The file in the copy that says that its package is installed.
+/// The marker file in the private copy of the sources that says that the package is installed.
 const INSTALLED: &str = ".deadheat-installed";
 
 fn matches(directory: &Path, file: &str, pattern: &str) -> bool {

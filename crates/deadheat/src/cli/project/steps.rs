@@ -11,13 +11,13 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// How the C library describes the errors of a write to the originals.
+/// The C library's messages for the errors that a build gets when it writes to the project's read-only original files.
 const REFUSED_WRITES: [&str; 2] = ["Read-only file system", "Permission denied"];
 
 pub(super) struct Steps<'a> {
     pub project: &'a Project,
     pub private: PrivateBuild,
-    /// The copy of the sources.
+    /// The private copy of the project's sources.
     pub source: PathBuf,
     /// The build directory, in which the commands run.
     pub directory: PathBuf,
@@ -53,7 +53,7 @@ impl<'a> Steps<'a> {
         Ok(command)
     }
 
-    /// Runs a command that builds.
+    /// Runs a build command, and returns an error for the user if it fails.
     pub fn run(&self, command: &mut Command) -> Result<(), Refusal> {
         self.run_or(command, "the build failed, so nothing was tested")
     }
@@ -74,13 +74,14 @@ impl<'a> Steps<'a> {
         self.run_or(command, &format!("`{name}` failed, so nothing was tested; {options}"))
     }
 
-    /// What a command prints, whatever its status.
+    /// Runs a command and returns its standard output, whatever its exit status.
     pub fn output(&self, command: &mut Command) -> Result<String, Refusal> {
         let output = command.output().map_err(not_started)?;
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    /// The command's output goes to standard error. It names the user's own files, so that nobody edits a copy.
+    /// Runs a command, and returns the message `failure` if it fails. The command's output goes to standard error, with the paths of copies
+    /// replaced by those of the user's own files, so that nobody edits a copy.
     fn run_or(&self, command: &mut Command, failure: &str) -> Result<(), Refusal> {
         let (reader, writer) = io::pipe().map_err(not_started)?;
         command.stdout(writer.try_clone().map_err(not_started)?).stderr(writer);

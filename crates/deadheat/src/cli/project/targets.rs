@@ -6,11 +6,11 @@ use regex_lite::Regex;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// The names that the headers and libraries of the test frameworks have whose executables are split into cases.
+/// A regular expression for the header and library names of those test frameworks whose executables deadheat splits into test cases.
 const FRAMEWORKS: &str =
     r"(?i)\bg(test|mock)|catch2|catch(_\w+)?\.hpp|doctest|boost.(unit_)?test|\bqt?\d?test|glib|\butest\.h";
 
-/// What a build is for.
+/// The tests or the program that a build must produce.
 #[derive(Clone, Copy)]
 pub enum Wanted<'a> {
     /// All tests that are not skipped.
@@ -22,7 +22,7 @@ pub enum Wanted<'a> {
     Selection {
         /// Whether a test is selected by its own name and labels.
         is_selected: &'a dyn Fn(&Test) -> bool,
-        /// The patterns for names, which may also match the cases of a test.
+        /// The user's patterns for test names, which may also match the cases within a test.
         filters: &'a [Regex],
     },
     /// One executable.
@@ -32,14 +32,14 @@ pub enum Wanted<'a> {
 /// A target that makes an executable or a plugin.
 #[derive(Debug)]
 pub(super) struct Target {
-    /// Its name for the build tool.
+    /// The name by which the build tool knows the target.
     pub name: String,
-    /// The file that it makes.
+    /// The file that the target produces.
     pub file: PathBuf,
-    /// A program may load it at run time, which the build system does not know.
+    /// Whether the target is a plugin: a program may load it at run time, which the build system does not know.
     pub is_plugin: bool,
     pub sources: Vec<PathBuf>,
-    /// The words of its compiler and linker that name other libraries.
+    /// The target's compiler and linker options that name other libraries.
     pub options: String,
 }
 
@@ -47,23 +47,23 @@ pub(super) struct Target {
 #[derive(Debug)]
 pub(super) struct Listed {
     pub test: Test,
-    /// The positions of the targets that it names.
+    /// The indices of the targets that the test names.
     pub targets: Vec<usize>,
-    /// Its program is none of the targets, so it may need any of them.
+    /// Whether the test's program is not one of the targets, so that the test may need any of them.
     pub is_script: bool,
-    /// It stands for tests that are known only once its target is built.
+    /// Whether this entry stands for tests that are known only once its target is built.
     pub is_placeholder: bool,
 }
 
-/// What is to be built.
+/// The targets that are to be built.
 #[derive(Debug)]
 pub(super) struct Choice<'a> {
-    /// The default target comes first.
+    /// Whether the default target must be built, before `targets`.
     pub needs_all: bool,
     pub targets: Vec<&'a Target>,
 }
 
-/// Chooses among the targets.
+/// Chooses the targets that must be built for the `wanted` tests or program.
 pub(super) fn choose<'a>(wanted: Wanted<'_>, tests: &[Listed], targets: &'a [Target]) -> Choice<'a> {
     let enabled = tests.iter().filter(|listed| !listed.test.is_disabled());
     let mut more = BTreeSet::new();
@@ -130,8 +130,8 @@ pub(super) fn choose<'a>(wanted: Wanted<'_>, tests: &[Listed], targets: &'a [Tar
 }
 
 impl Target {
-    /// Whether one of the patterns may match a test case in it: it uses a test framework, and its sources have a word of
-    /// that pattern. An executable that exists would list the cases of its old sources, so it always counts.
+    /// Whether one of the patterns may match a test case in this target: it uses a test framework, and its sources contain a word of the
+    /// pattern. If its executable exists, no such word is needed, because that executable would list the cases of its old sources.
     fn may_have_case(&self, filters: &[Regex], has_framework: bool) -> bool {
         let read = |file: &PathBuf| String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).to_lowercase();
         let text = String::from_iter(self.sources.iter().map(read));

@@ -1,10 +1,10 @@
-//! Turns on the option that enables a project's tests, if it has none by default.
+//! Turns on the build option that enables a project's tests, if the project has no tests by default.
 
 use super::Project;
 use crate::cli::refusal::Refusal;
 use regex_lite::Regex;
 
-/// Sets those of the options to their values that the user has not set.
+/// Configures the project again with these pairs of option and value, except for the options that the user has set.
 pub(super) fn enable<'a>(
     project: &Project,
     options: impl Iterator<Item = (&'a str, &'a str)>,

@@ -1,4 +1,4 @@
-//! A scan with `--core`, `--shard` or `--engine slurm`.
+//! Splits a static scan into slices of the input files, for `--core`, `--shard` and `--engine slurm`.
 
 use super::Scan;
 use crate::cli::arguments::groups::Completeness;
@@ -15,15 +15,16 @@ use std::ops::ControlFlow;
 use std::process::ExitCode;
 use std::time::Instant;
 
-/// The slice that this process scans.
+/// The part of the input files that this process scans as one shard.
 pub(super) struct Slice {
     share: Share,
     begun: Instant,
-    /// There are more shards than files, and no core.
+    /// Whether the slice has no files, because there are more shards than files and no `--core` files.
     is_empty: bool,
 }
 
-/// Reads the core, and this process's slice or else all files. Breaks with the exit status if Slurm has done the scan.
+/// Reads the `--core` files, and either this process's slice of the other files or all of them. Returns `Break` with the exit status if
+/// Slurm jobs have done the scan.
 pub(super) fn read(
     scan: &Scan,
     options: &ReadOptions,

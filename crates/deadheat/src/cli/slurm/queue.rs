@@ -1,4 +1,4 @@
-//! Slurm's commands. The jobs of a deadheat command are found again by their names.
+//! Calls Slurm's commands to submit, list and cancel jobs. The jobs of a deadheat command are found again by their names.
 
 use super::clusters;
 use super::run_directory::RunDirectory;
@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The jobs of one command.
+/// The Slurm jobs of one deadheat command.
 pub(super) struct Queue<'a> {
     directory: PathBuf,
     array_name: String,
@@ -19,7 +19,7 @@ pub(super) struct Queue<'a> {
     clusters: Option<String>,
 }
 
-/// What is in the queue.
+/// The jobs of one deadheat command that are currently in Slurm's queue.
 #[derive(Default)]
 pub(super) struct State {
     pub running: usize,
@@ -71,8 +71,8 @@ impl<'a> Queue<'a> {
         Ok(array)
     }
 
-    /// Returns the job's id, and its cluster if sbatch names one. The user's arguments may override the defaults before
-    /// them, but not what the engine relies on.
+    /// Submits a job, and returns its id, and its cluster if `sbatch` names one. The user's arguments may override the default options, but
+    /// not those that deadheat relies on.
     fn sbatch(&self, name: &str, options: &[String], words: &[&OsStr]) -> Result<(String, Option<String>), Refusal> {
         let tool = std::env::current_exe().map_err(|error| Refusal::Failed(error.to_string()))?;
         let mut sbatch = Command::new("sbatch");
@@ -116,7 +116,7 @@ impl<'a> Queue<'a> {
         Ok(state)
     }
 
-    /// The merge comes first, since the end of the array would start it.
+    /// Cancels this command's jobs. The merge job is cancelled first, since the end of the job array would start it.
     pub fn cancel(&self) -> Result<(), Refusal> {
         let user = format!("--user={}", rustix::process::getuid().as_raw());
         for name in [&self.merge_name, &self.array_name] {

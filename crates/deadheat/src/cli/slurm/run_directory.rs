@@ -1,5 +1,5 @@
-//! `STORE/slurm/KEY`: what the submitting process and the tasks share. The key is a hash of the command and of the builds
-//! that it works on, so a rebuilt program starts anew.
+//! The directory `STORE/slurm/KEY`, which the submitting process and the Slurm tasks share. The key is a hash of the command and of the
+//! builds that it works on, so a rebuilt program starts from scratch.
 
 use crate::cli::refusal::Refusal;
 use crate::cli::sharding::Request;
@@ -15,14 +15,14 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// The batch script. Its arguments are the command, so nothing needs quoting.
+/// The file name of the batch script. The script's arguments are the command, so nothing needs quoting.
 pub(super) const SCRIPT: &str = "run.sh";
 /// The directory of the stores that tasks have delivered.
 pub(super) const STORES: &str = "stores";
 pub(super) const STDIN: &str = "stdin";
 const COMMAND: &str = "command.json";
 const LOGS: &str = "logs";
-/// Lines of a failed task's log that are shown.
+/// The number of lines that are shown from the end of a failed task's log.
 const LOG_LINES: usize = 8;
 
 /// The command that every task runs.
@@ -32,7 +32,7 @@ pub(super) struct Submitted {
     pub directory: OsString,
     pub count: u32,
     pub enough: Option<Verdict>,
-    /// As they were at the first submission, so that the split never changes.
+    /// The durations by which the work is split into shards, as they were at the first submission, so that the split never changes.
     pub times: Times,
 }
 
@@ -42,7 +42,7 @@ impl Submitted {
     }
 }
 
-/// The directory, held by the submitting process.
+/// The directory that the Slurm tasks of one command share, locked by the submitting process.
 pub(super) struct RunDirectory {
     pub path: PathBuf,
     pub key: String,
@@ -95,7 +95,7 @@ impl RunDirectory {
         self.path.join(LOGS)
     }
 
-    /// The delivered stores.
+    /// The paths of the stores that tasks have delivered.
     pub fn stores(&self) -> Vec<PathBuf> {
         let entries = fs::read_dir(self.path.join(STORES)).into_iter().flatten().flatten();
         entries.map(|entry| entry.path()).collect()
@@ -106,7 +106,7 @@ impl RunDirectory {
         running_mark(&self.path, index).exists()
     }
 
-    /// Before these shards are submitted again.
+    /// Removes the marks that killed tasks have left for these shards. Called before the shards are submitted again.
     pub fn forget_attempts(&self, shards: &[u32]) {
         for index in shards {
             // There is no mark unless the task was killed.
@@ -127,7 +127,7 @@ impl RunDirectory {
         ))
     }
 
-    /// Removes all but the logs, so that the same command starts anew.
+    /// Removes the stores and the submitted command, but keeps the logs, so that the same command starts from scratch.
     pub fn close(self) {
         // The results are in the merged store. What cannot be removed only makes the next run a resumed one.
         let _ = fs::remove_dir_all(self.path.join(STORES));
@@ -137,7 +137,7 @@ impl RunDirectory {
     }
 }
 
-/// A file that exists while a task runs.
+/// The path of the marker file that exists while the task with this index runs.
 pub(super) fn running_mark(directory: &Path, index: u32) -> PathBuf {
     directory.join(LOGS).join(format!("{index}.running"))
 }

@@ -17,14 +17,14 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// Tells the submitted command that it runs as a task. Its value is a [`Message`].
+/// The environment variable that tells the submitted command that it runs as a Slurm task. Its value is a [`Message`].
 const VARIABLE: &str = "DEADHEAT_SLURM_TASK";
 
-/// The shard, its store and the run directory.
+/// What a Slurm task passes to the submitted command: the shard, the path of its store, and the shared run directory.
 #[derive(Serialize, Deserialize)]
 struct Message(Shard, OsString, OsString);
 
-/// What a command knows when it runs as a task.
+/// The shard, store and shared directory of a command that runs as a Slurm task.
 pub struct Task {
     pub shard: Shard,
     pub store: PathBuf,
@@ -41,7 +41,7 @@ impl Task {
         })
     }
 
-    /// The times by which the job is split.
+    /// The durations by which the work is split into shards, as recorded at the first submission.
     pub fn times(&self) -> Result<Times, Refusal> {
         match Submitted::read(&self.directory) {
             Ok(submitted) => Ok(submitted.times),

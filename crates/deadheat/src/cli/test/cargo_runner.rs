@@ -1,7 +1,7 @@
 //! The runner that cargo's configuration names for test executables.
 //!
-//! A hunt must start the executable itself, so the runner is run once for each, with a stand-in that records the
-//! environment, directory and arguments that it is given.
+//! A hunt must start the test executable itself. So the runner is run once for each executable, with a stand-in that records the
+//! environment, directory and arguments that the runner gives it.
 
 use crate::driver::rust::cargo::{Cargo, before_dashes};
 use deadheat_campaign::confirm::Program;
@@ -15,15 +15,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// A configured runner.
+/// The runner that cargo's configuration names: a command through which cargo starts test executables.
 pub struct Runner {
     program: String,
     arguments: Vec<String>,
 }
 
 impl Runner {
-    /// Asks cargo, which alone knows all its sources of configuration. A verbose `cargo test --no-run` prints each
-    /// command that it would run.
+    /// Finds the configured runner, if any, by asking cargo, which alone knows all its sources of configuration. A verbose `cargo test
+    /// --no-run` prints each command that it would run.
     pub fn configured(cargo: &Cargo, arguments: &[OsString]) -> Result<Option<Runner>, Box<dyn Error>> {
         let mut query: Vec<OsString> = ["--no-run", "--verbose", "--color=never"].map(Into::into).into();
         query.extend(without_output_options(before_dashes(arguments)));
@@ -44,14 +44,14 @@ impl Runner {
         }))
     }
 
-    /// Its command line.
+    /// The runner's command line, quoted for a shell.
     pub fn command(&self) -> String {
         let words = [&self.program].into_iter().chain(&self.arguments);
         let words: Vec<String> = words.map(|word| shell_word(word.as_bytes())).collect();
         words.join(" ")
     }
 
-    /// Whether it can do nothing but set the environment and the directory.
+    /// Whether the runner is just `env`, and so can do nothing but set the environment and the directory.
     pub fn is_env(&self) -> bool {
         Path::new(&self.program).ends_with("env") && self.arguments.iter().all(|word| word.contains('='))
     }

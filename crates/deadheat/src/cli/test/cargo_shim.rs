@@ -1,4 +1,4 @@
-//! The `cargo` that a test command finds on its `PATH`.
+//! A shim that stands in for `cargo` on the `PATH` of a test command.
 //!
 //! Subcommands that start what they build get deadheat's compiler and build directory. All others stay native, since
 //! the command expects their output at the usual paths.

@@ -1,4 +1,4 @@
-//! `--command`, and the scripts of build systems: tests that are found by running something for real.
+//! Finds tests by actually running a command: the one given with `--command`, or the test scripts of a build system.
 
 use super::{Place, Prepared, TestOptions, cargo_shim, settings};
 use crate::cli::project::Built;
@@ -25,7 +25,7 @@ const REBUILD: &str = ".
 const NAME_COMMAND: &str = ".
   If another command runs the tests, name it with --command. That builds in your own directory";
 
-/// The place of `--command`.
+/// Turns the shell command given with `--command` into a `Place` (a source of tests), with deadheat's compilers in its environment.
 pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
     let name = command.to_string_lossy().trim().to_owned();
     if name.is_empty() {
@@ -46,7 +46,7 @@ pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
     Ok(Place::Command(name, shell))
 }
 
-/// The place of a test command that deadheat has chosen for a project. The `launcher` starts it.
+/// The `Place` (source of tests) for a test command that deadheat has chosen for a project's private build. The `launcher` starts it.
 pub(super) fn in_private_build(
     launcher: &[OsString],
     words: &[OsString],
@@ -100,7 +100,8 @@ pub(super) fn not_recorded(error: io::Error) -> Refusal {
 }
 
 impl TestOptions {
-    /// Runs the user's command. Its output goes to standard error if a report for a machine goes to standard output.
+    /// Runs the user's test command, and adds the tests that it starts to `discovery`. The command's output goes to standard error if a
+    /// machine-readable report goes to standard output.
     pub(super) fn add_command(
         &self,
         name: &str,
@@ -142,7 +143,7 @@ impl TestOptions {
         )))
     }
 
-    /// Runs the selected tests that are scripts or have a wrapper.
+    /// Runs the selected tests that are scripts or have a wrapper, to discover the programs that they start.
     pub(super) fn add_scripts(
         &self,
         discovery: &mut Discovery,
@@ -169,7 +170,7 @@ impl TestOptions {
     }
 }
 
-/// Builds the program that starts a script under control. It stays in the store, for replays.
+/// Builds the helper program that starts a script under deadheat's control. The program stays in the store, for replays.
 fn script_host(store: &Path) -> io::Result<PathBuf> {
     let directory = std::path::absolute(store)?.join("programs");
     std::fs::create_dir_all(&directory)?;

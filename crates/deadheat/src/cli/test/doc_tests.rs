@@ -1,4 +1,4 @@
-//! The documentation tests of a cargo workspace. rustdoc compiles them by itself, so they cannot be hunted. They still run
+//! Runs the documentation tests of a cargo workspace. rustdoc compiles them by itself, so deadheat cannot instrument them. They still run
 //! once natively, since `cargo test` fails if they do.
 
 use crate::driver::rust::cargo::{Cargo, before_dashes};
@@ -8,12 +8,13 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::Stdio;
 
-/// The name of the test that stands for them if they fail.
+/// The name of the test that stands for all documentation tests in the report, if they fail.
 pub(super) const NAME: &str = "documentation tests";
-/// A code block in a documentation comment, or documentation from another file.
+/// A regular expression that matches a code block in a documentation comment, or documentation included from another file.
 const EXAMPLE: &str = r"(?m)^\s*(//[/!]|\*)?\s*(```|~~~)|^\s*//[/!] {5}|doc\s*=\s*(include_str|concat)!";
 
-/// Runs them, and returns how cargo ended and what it printed. None if no library has an example, which saves the build.
+/// Runs the documentation tests, and returns cargo's exit status and output. Returns `None` if no library has an example, which saves the
+/// build.
 pub(super) fn run(cargo: &Cargo, arguments: &[OsString]) -> Result<Option<std::process::Output>, Box<dyn Error>> {
     let example = Regex::new(EXAMPLE)?;
     let mut libraries = cargo.targets().into_iter().filter(|target| target.doctest);

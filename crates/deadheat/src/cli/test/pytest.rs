@@ -18,13 +18,13 @@ const NO_TESTS: i32 = 5;
 struct Node {
     id: String,
     markers: Vec<String>,
-    /// The threads that its body runs in.
+    /// The number of threads that run the test's body.
     threads: usize,
-    /// Why that is one, although `--threads` asks for more.
+    /// The reason why the test's body runs in only one thread, although `--threads` asks for more.
     one_thread: Option<String>,
 }
 
-/// The command that collects the tests. Without `interpreter`, that is the first of `python` and `python3` on `PATH`.
+/// The command that collects pytest's tests. Without `interpreter`, it uses the first of `python` and `python3` on `PATH`.
 pub fn command(interpreter: Option<&OsStr>, threads: u32, arguments: &[OsString]) -> Result<Program, Refusal> {
     let mut program = python::find(python::interpreter(interpreter), Vec::new()).map_err(Refusal::Failed)?;
     if !program.is_python() {

@@ -10,7 +10,8 @@ use deadheat_campaign::suite::discovery::BuildSystem;
 use deadheat_campaign::suite::test_case;
 use std::process::ExitCode;
 
-/// The project to build, if nothing is named and the current directory is neither a build directory nor cargo's.
+/// The project to build, if the command line names nothing to test and the current directory is neither a build directory nor a cargo
+/// project.
 pub(super) fn project(test: &Test) -> Option<Project> {
     let here = std::env::current_dir().ok()?;
     let is_named = !test.paths.is_empty() || test.command.is_some() || test.pytest || !test.cargo.words().is_empty();
@@ -55,7 +56,8 @@ impl TestOptions {
             .unwrap_or_default())
     }
 
-    /// Builds a project, and returns where its tests are. If it `may_narrow`, a selection of tests gets only their targets.
+    /// Builds a project, and returns where its tests are. If `may_narrow` is set and only some tests are selected, only their targets are
+    /// built.
     pub(super) fn build(&mut self, project: &Project, prepared: &Prepared, may_narrow: bool) -> Result<Place, Refusal> {
         let is_skipped = |test: &test_case::Test| settings(test, prepared, self.completeness).skip;
         let is_selected = |test: &test_case::Test| self.selects(test) && !is_skipped(test);

@@ -4,10 +4,10 @@ use object::{Object, ObjectSymbol};
 use std::path::Path;
 use std::process::Stdio;
 
-/// Instantiates the templates, and defines the few functions that are no templates.
+/// C++ source that instantiates the standard library's input templates, and defines the few functions that are not templates.
 pub(super) const SOURCE: &str = include_str!("cxx_library.cc");
 
-/// Parts of the symbols that [`SOURCE`] defines.
+/// Substrings of the mangled names of the symbols that [`SOURCE`] defines.
 const DEFINED: [&str; 8] = [
     "12basic_stringIc",
     "13basic_istreamIc",

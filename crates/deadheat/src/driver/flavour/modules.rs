@@ -14,9 +14,9 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, SystemTime};
 
-/// Bytes of compressed bitcode from which on a module is cached.
+/// The minimum size, in bytes of compressed bitcode, of a module whose object file is cached.
 const MIN_CACHED: usize = 24 << 10;
-/// Bytes of the cache beyond which the least recently used objects are removed, unless they are more recent than this.
+/// The size of the cache, in bytes, beyond which the least recently used objects are removed, except those used within `RECENT`.
 const MAX_CACHE: u64 = 1 << 30;
 const RECENT: Duration = Duration::from_secs(24 * 3600);
 
@@ -36,30 +36,30 @@ const FLAGS: [&str; 13] = [
     "-c",
 ];
 
-/// How compiling goes on.
+/// A progress report on compiling the modules of a symbolic build.
 #[derive(Clone, Debug)]
 pub enum Building {
     /// This many modules are about to be compiled, of which some will be cached.
     Begins {
-        /// All that are not in the cache.
+        /// The number of modules to compile: all that are not in the cache.
         modules: usize,
-        /// Those that will be.
+        /// The number of those modules whose objects will be added to the cache.
         cached: usize,
     },
-    /// A module is done.
+    /// One more module has been compiled.
     Compiled {
-        /// Modules so far.
+        /// The number of modules that have been compiled so far.
         done: usize,
-        /// All that were not in the cache.
+        /// The total number of modules to compile: all that were not in the cache.
         modules: usize,
     },
     /// The C++ library's templates did not compile, so its precompiled code is used.
     NoCxxLibrary(String),
 }
 
-/// What an object is made of.
+/// The source from which one object file of a symbolic build is compiled.
 pub(super) enum Module<'a> {
-    /// A zstd frame.
+    /// Bitcode, compressed as a zstd frame.
     Bitcode(&'a [u8]),
     /// Bitcode that a Rust toolchain ships.
     Shipped(Vec<u8>),
@@ -78,7 +78,7 @@ pub(super) struct Compiler<'a> {
     for_source: &'a Backend,
     for_bitcode: &'a Backend,
     touches: bool,
-    /// Whether to skip optimisation, which is most of the time. An object serves either way, so the cache ignores this.
+    /// Whether to skip optimisation, which takes most of the time. An object is usable either way, so the cache key ignores this.
     pub is_quick: bool,
     work: &'a Path,
     /// The cache's directory, and the hash of what all objects depend on. None if there is no usable cache.
@@ -120,7 +120,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// The objects of the modules, in their order. `jobs` compilers run at a time.
+    /// Compiles the modules that are not cached, with `jobs` compilers at a time. Returns the object files of all modules, in order.
     pub(super) fn compile_all(
         &self,
         modules: &[Module],
@@ -162,7 +162,7 @@ impl<'a> Compiler<'a> {
         Ok(objects)
     }
 
-    /// Where the cache has a module's object, if it is one to be cached.
+    /// The path of a module's object file in the cache, or `None` if the module is too small to be cached or there is no cache.
     fn cached(&self, module: &Module) -> Option<PathBuf> {
         let (directory, common) = self.cache.as_ref()?;
         let mut hash = Fnv::default();
@@ -178,7 +178,7 @@ impl<'a> Compiler<'a> {
         Some(directory.join(format!("{}.o", hash.hex())))
     }
 
-    /// Makes the n-th object in one step, unless another process makes it meanwhile.
+    /// Compiles the n-th module to `object`, which appears atomically. Does nothing if another process has made that file meanwhile.
     fn compile(&self, module: &Module, object: &Path, n: usize) -> Result<(), FlavourError> {
         let lock = object.with_extension("lock");
         let held = File::create(&lock).map_err(failed(&lock))?;
@@ -225,7 +225,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// Removes the least recently used files beyond `limit` bytes. Failure leaves them there.
+/// Removes the least recently used files beyond `limit` bytes, except those used within `RECENT`. Errors are ignored.
 fn prune(directory: &Path, limit: u64, now: SystemTime) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let described = |entry: fs::DirEntry| {

@@ -11,7 +11,7 @@ const API: &str = ".cmake/api/v1";
 /// The names of targets that build a project's tests and often run them too.
 const CHECK_TARGETS: [&str; 6] = ["check", "test", "tests", "build_tests", "build-tests", "buildtests"];
 
-/// The targets of one configuration.
+/// The targets of one configuration of a CMake build directory.
 #[derive(Debug)]
 pub(super) struct CodeModel {
     /// The name of the configuration, if the generator has several.
@@ -21,7 +21,7 @@ pub(super) struct CodeModel {
     checked: HashSet<String>,
 }
 
-/// Has the next configuration of this directory describe its targets.
+/// Asks CMake to describe its targets, through its file API, the next time that it configures this directory.
 pub(super) fn request(directory: &Path) -> io::Result<()> {
     let query = directory.join(API).join("query");
     fs::create_dir_all(&query)?;
@@ -37,7 +37,7 @@ fn text(value: &Value) -> &str {
 }
 
 impl CodeModel {
-    /// Reads the `preferred` configuration, or else the first one.
+    /// Reads the targets of the `preferred` configuration, or else of the first one, from the replies of CMake's file API.
     pub fn read(directory: &Path, preferred: &str) -> io::Result<CodeModel> {
         let replies = directory.join(API).join("reply");
         let read = |name: &Path| Ok::<Value, io::Error>(serde_json::from_slice(&fs::read(replies.join(name))?)?);
@@ -86,7 +86,7 @@ impl CodeModel {
         })
     }
 
-    /// The targets that the project builds for its tests, beyond those that the tests name.
+    /// The targets that a target such as `check` depends on. The project builds them for its tests, even if no test names them.
     pub fn of_check_target(&self) -> impl Iterator<Item = &Target> {
         self.targets.iter().filter(|target| self.checked.contains(&target.name))
     }
