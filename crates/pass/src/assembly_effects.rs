@@ -1,14 +1,14 @@
 //! What a statement of inline assembly does to shared memory.
 //!
-//! An instruction touches memory only through a memory argument, or if it is one of a few, such as string instructions and
-//! calls. So unknown mnemonics on registers are harmless. An access is modelled if its address follows from the operands.
-//! Otherwise the statement is unseen code, which orders the thread that executes it.
+//! An instruction touches memory only through a memory argument, or if it is one of a few, such as string instructions and calls. So
+//! unknown mnemonics on registers are harmless. An access is modelled if its address follows from the operands. Otherwise the statement
+//! counts as uninstrumented code, which is assumed to synchronise the thread that executes it.
 
 use crate::assembly_syntax::{Argument, Factor, Instruction, Register, Statement};
 use deadheat_model::MemoryOrder;
 
 const STACK_POINTER: Option<u8> = Some(4);
-/// The largest atomic access of x86-64.
+/// The maximum size in bytes to which adjacent accesses are merged: that of the largest atomic access of x86-64.
 const MAX_MERGED: i64 = 16;
 
 /// Integer instructions, which AT&T syntax writes with a suffix for the size.
@@ -20,13 +20,13 @@ const INTEGER: [&str; 32] = [
 /// Moves of a whole vector register, without the `v` of their AVX forms.
 const VECTOR_MOVES: [&str; 7] = ["movdqa", "movdqu", "movaps", "movups", "movapd", "movupd", "movntdq"];
 const FIXED_SIZES: [(&str, u32); 4] = [("cmpxchg8b", 8), ("cmpxchg16b", 16), ("movd", 4), ("set", 1)];
-/// These only read their first argument.
+/// The instructions that only read their first argument.
 const READERS: [&str; 7] = ["cmp", "test", "bt", "mul", "imul", "div", "idiv"];
 /// The starts of mnemonics that write their first argument without reading it.
 const WRITERS: [&str; 3] = ["mov", "vmov", "set"];
 /// The starts of mnemonics that take an address and access nothing there.
 const HINTS: [&str; 7] = ["prefetch", "lea", "nop", "clflush", "clwb", "cldemote", "ud1"];
-/// These save or load the floating-point modes, by which no threads synchronise. Their accesses are not checked.
+/// The instructions that save or load the floating-point modes, by which no threads synchronise. Their accesses are not checked.
 const MODES: [&str; 5] = ["stmxcsr", "ldmxcsr", "fstcw", "fnstcw", "fldcw"];
 /// The starts of mnemonics that run other code, or touch memory that no argument names.
 const IMPLICIT: [&str; 20] = [
@@ -53,19 +53,19 @@ const IMPLICIT: [&str; 20] = [
 ];
 const STRINGS: [&str; 7] = ["movs", "stos", "lods", "scas", "cmps", "ins", "outs"];
 
-/// An operand of the statement, by the number of its constraint.
+/// An operand of an inline assembly statement. Operands are numbered in the order of their constraints.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Operand {
-    /// For a memory operand: the number of the first one with the same address.
+    /// For a memory operand, the number of the first operand with the same address. `None` for other operands.
     pub memory: Option<usize>,
-    /// It has a value when the statement begins.
+    /// The operand has a value when the assembly statement begins.
     pub is_input: bool,
     pub is_output: bool,
-    /// Its value, if that is a constant integer.
+    /// The operand's value, if that is a constant integer.
     pub constant: Option<i64>,
-    /// The size of its type.
+    /// The size of the operand's type in bytes.
     pub size: u32,
-    /// The general-purpose register that its constraint names.
+    /// The general-purpose register that the operand's constraint names, if any.
     pub register: Option<u8>,
 }
 
@@ -74,7 +74,8 @@ pub struct Operand {
 pub enum Term {
     /// An operand's value or address, times a factor.
     Scaled(usize, i64),
-    /// The offset of the word of this size that holds the bit whose number is the operand.
+    /// For a bit test instruction, the offset of the word that holds the bit. The fields are the operand with the bit's number, and the
+    /// word size.
     WordOfBit(usize, u32),
 }
 
@@ -94,20 +95,20 @@ pub struct Access {
     pub displacement: i64,
     pub size: u32,
     pub action: Action,
-    /// No jump can skip it.
+    /// The access always happens: no jump in the assembly can skip it.
     pub is_certain: bool,
 }
 
-/// What a statement does.
+/// The memory accesses and the fence that a statement of inline assembly makes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
     pub accesses: Vec<Access>,
     pub fence: Option<MemoryOrder>,
-    /// It may synchronise in a way that `accesses` and `fence` do not describe.
+    /// The statement may synchronise in a way that `accesses` and `fence` do not describe.
     pub is_unseen: bool,
 }
 
-/// Decodes a parsed template. `is_macro` says whether the module defines a mnemonic as a macro.
+/// Derives the memory effects of a parsed assembly template. `is_macro` says whether the module defines a mnemonic as a macro.
 pub fn decode(statements: &[Statement], operands: &[Operand], is_macro: impl Fn(&str) -> bool) -> Effects {
     let mut decoder = Decoder {
         operands,
@@ -254,7 +255,8 @@ impl Decoder<'_> {
         })
     }
 
-    /// The number of a bit, or the operand that holds it. An immediate selects a bit of the addressed word.
+    /// The bit number of a bit test instruction: `Ok` if it is constant, or `Err` with the operand that holds it. An immediate gives 0,
+    /// since it always selects a bit of the addressed word.
     fn bit_number(&self, argument: &Argument) -> Option<Result<i64, usize>> {
         let number = match *argument {
             Argument::Immediate(_) => return Some(Ok(0)),
@@ -342,7 +344,7 @@ impl Decoder<'_> {
         }
     }
 
-    /// Adds an access. Those to the same or adjacent bytes become one.
+    /// Adds an access to the statement's effects, merging it with a known access to the same or adjacent bytes.
     fn merge(&mut self, new: Access) {
         let end = |access: &Access| access.displacement + i64::from(access.size);
         for known in self.effects.accesses.iter_mut().filter(|a| a.terms == new.terms) {

@@ -6,7 +6,7 @@
 /// Stands for the `$$` of a template, which is a literal dollar sign.
 const DOLLAR: &str = "\u{1}";
 
-/// The general-purpose registers without their size prefix, then those that have only a byte form of their own.
+/// The names of the first eight general-purpose registers, without their size prefix. `BYTES` has the names of their byte forms.
 const LEGACY: [&str; 8] = ["ax", "cx", "dx", "bx", "sp", "bp", "si", "di"];
 const BYTES: [&str; 12] = [
     "al", "cl", "dl", "bl", "spl", "bpl", "sil", "dil", "ah", "ch", "dh", "bh",
@@ -39,12 +39,12 @@ const ENCODED: [(&[u8], &str); 13] = [
     (&[0xf3], "nop"),
 ];
 
-/// A register that the text names.
+/// A register that an assembly template names directly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Register {
-    /// Its number, if it is a general-purpose register.
+    /// The register's number, if it is a general-purpose register.
     pub number: Option<u8>,
-    /// Its size in bytes.
+    /// The register's size in bytes.
     pub size: u32,
 }
 
@@ -60,15 +60,15 @@ pub enum Factor {
 /// An argument of an instruction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Argument {
-    /// An operand's number and modifier.
+    /// A placeholder for an operand of the assembly statement: its number, and its modifier such as the `k` in `${1:k}`.
     Operand(usize, Option<char>),
     Register(Register),
     Immediate(Option<i64>),
-    /// Memory at a sum of products.
+    /// A memory operand whose address is a sum of products of factors.
     Memory(Vec<Vec<Factor>>),
-    /// Memory behind `fs` or `gs`.
+    /// A memory operand in the `fs` or `gs` segment.
     ThreadLocal,
-    /// A symbol, or an address that cannot be read.
+    /// A symbol, or an address that the parser does not understand.
     UnknownMemory,
 }
 
@@ -84,7 +84,7 @@ pub struct Instruction {
     pub text: String,
 }
 
-/// A part of a template.
+/// One parsed statement of an inline assembly template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Statement {
     Label(String),
@@ -93,7 +93,7 @@ pub enum Statement {
     Unknown,
 }
 
-/// Parses a template.
+/// Parses an inline assembly template into its statements.
 pub fn parse(template: &str, is_intel: bool) -> Vec<Statement> {
     let mut parser = Parser {
         is_intel,
@@ -129,7 +129,7 @@ fn split_around<'a>(text: &'a str, open: &str, close: &str) -> Option<(&'a str, 
 struct Parser {
     statements: Vec<Statement>,
     is_intel: bool,
-    /// A `lock` prefix waits for its instruction.
+    /// A `lock` prefix has been read, and applies to the next instruction.
     is_locked: bool,
     /// The number of sections that were entered and not left.
     sections: u32,

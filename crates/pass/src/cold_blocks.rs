@@ -1,7 +1,7 @@
-//! The blocks that hardly ever run: error paths, and the code that only unwinding reaches.
+//! Finds the basic blocks that hardly ever run: error paths, and the code that only unwinding reaches.
 //!
-//! They are a large part of most programs. An inlined check adds two blocks to a function, and the code generator's time
-//! grows with the blocks, so a check in a cold block is a call.
+//! Such blocks are a large part of most programs. An inlined check adds two blocks to a function, and the code generator's time grows with
+//! the number of blocks, so a check in a cold block is a call instead.
 
 use crate::ir::{self, Value, llvm};
 use crate::shim;

@@ -9,7 +9,7 @@ use deadheat_model::SiteKind::{self, Read, Write};
 use deadheat_wire::measure::{Measure, STREAM_OF_LIBCXX, STREAM_OF_LIBSTDCXX};
 use llvm_sys::LLVMIntPredicate::LLVMIntNE;
 
-/// The size of a link, and the offset of the one to the previous node of a list.
+/// The size of a pointer in a node or a string. It is also the offset of the pointer to the previous node in a list node.
 const LINK: u32 = 8;
 
 /// The mangled names of the stream classes, after `_ZN` and the namespace.
@@ -21,7 +21,7 @@ const STREAMS: [&str; 5] = [
     "18basic_stringstreamI",
 ];
 const BUFFERS: [&str; 2] = ["15basic_stringbufI", "13basic_filebufI"];
-/// The starts of libstdc++'s functions whose first argument is a stream, if their name has a stream's class.
+/// The mangled name prefixes of libstdc++'s functions whose first argument is a stream, provided that the symbol names a stream class.
 const STREAM_FUNCTIONS: [&str; 8] = [
     "16__ostream_insertI",
     "17__istream_extract",
@@ -33,10 +33,11 @@ const STREAM_FUNCTIONS: [&str; 8] = [
     "2wsI",
 ];
 
-/// libc++ compiles this function with the program, but it passes its text on to a virtual function of the library.
+/// The symbol prefix of a libc++ output function that is compiled with the program, but passes its text to a virtual function of the
+/// library.
 pub const PUT_CHARACTERS: &str = "_ZNSt3__124__put_character_sequence";
 
-/// Adds the statements of a call of the function with this symbol.
+/// Adds to `found` the memory accesses that a call of the precompiled C++ library function `symbol` makes.
 pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
     if !symbol.starts_with("_Z") {
         return;
@@ -127,7 +128,7 @@ fn is_exception_constructor(symbol: &str) -> bool {
     symbol.starts_with("_ZNSt") && classes.iter().any(|class| symbol.contains(class))
 }
 
-/// The number of the argument that is a string which the function reads.
+/// The index of the `std::string` argument that the library function `symbol` reads, if it has one.
 fn string_argument(symbol: &str) -> Option<usize> {
     let has_string = |starts: [&str; 2]| starts.iter().any(|start| symbol.contains(start));
     let of_constructor = ["ERKNSt7__cxx1112basic_stringIc", "ERKNSt3__112basic_stringIc"];
@@ -142,7 +143,7 @@ fn string_argument(symbol: &str) -> Option<usize> {
         .or(parses.then_some(0))
 }
 
-/// The length and the characters of a string, in the layout of the library that has this symbol.
+/// The address and extent of a string object's length field and of its characters, in the layout of the library that `symbol` belongs to.
 fn string_parts(ir: &Ir, string: Value, symbol: &str) -> [(Value, Extent); 2] {
     let field = |number: u32| ir.offset(string, ir.int((number * LINK).into()));
     let length = ir.load(ir.i64, field(1), LINK);
@@ -160,13 +161,13 @@ fn string_parts(ir: &Ir, string: Value, symbol: &str) -> [(Value, Extent); 2] {
     [(string, Extent::Bytes(1)), (characters, Extent::Dynamic(length))]
 }
 
-/// What the second argument of a stream's function is.
+/// What a C++ stream function does with its second argument.
 enum Transfer {
-    /// Text that it writes to the stream, whose length follows.
+    /// The argument is text that the function writes to the stream. Its length is the next argument.
     Text,
-    /// A number or buffer that it reads into.
+    /// The argument is a number or a buffer that the function reads into.
     Value,
-    /// A string of libstdc++ that it reads into. Its length follows the pointer.
+    /// The argument is a libstdc++ string that the function reads into. The string's length field follows its data pointer.
     String,
 }
 
@@ -181,7 +182,8 @@ fn transfer(symbol: &str) -> Option<Transfer> {
     }
 }
 
-/// If the function uses a stream's buffer: how, the number of its argument, and the rule for that with its operand.
+/// If the function `symbol` uses a stream's buffer: the kind of access, the index of the stream or buffer argument, the rule by which the
+/// runtime finds the accessed bytes, and that rule's operand (the library's layout).
 fn stream_use(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
     if let Some(name) = symbol.strip_prefix("_ZSt") {
         let has_stream = ["RSt13basic_ostreamI", "RSt13basic_istreamI", "RSi"]
@@ -228,7 +230,7 @@ fn stream_use(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
     Some((kind, number, measure, layout))
 }
 
-/// The member in a mangled name that goes on with the arguments of a stream's class template.
+/// Skips the template arguments of a stream class at the start of a mangled name, and returns the rest, which names the member.
 fn after_arguments(name: &str) -> Option<&str> {
     let endings = [
         "St11char_traitsI_ESaI_EE",

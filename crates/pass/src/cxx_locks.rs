@@ -1,6 +1,6 @@
-//! The members of C++ synchronisation classes whose code is in `libstdc++.so` or `libc++.so`, and so has no sites.
+//! The members of C++ synchronisation classes whose code is in `libstdc++.so` or `libc++.so`, and so is not instrumented.
 
-/// The mangled names of the classes, after their namespace.
+/// The mangled names, without namespace, of the synchronisation classes whose members are precompiled in libstdc++.
 const OF_LIBSTDCXX: [&str; 2] = ["18condition_variable", "6thread"];
 const OF_LIBCXX: [&str; 8] = [
     "18condition_variable",

@@ -19,7 +19,8 @@ unsafe extern "C" {
     fn dh_has_sanitize_thread() -> c_int;
 }
 
-/// Removes the statements that a function's exemption covers, and says whether the program has asked for that.
+/// Removes the accesses that a function's exemption from checking covers. Returns whether any were removed at the request of the program
+/// itself, not of a library.
 pub fn apply(function: Value, watched: &mut Watched) -> bool {
     let before = watched.statements.len();
     if llvm!(dh_is_exempt(function)) != 0 {

@@ -12,13 +12,13 @@ use deadheat_wire::measure::Measure;
 use llvm_sys::LLVMIntPredicate::LLVMIntEQ;
 use llvm_sys::core::*;
 
-/// The number of an argument, what the call does with it, and the number of bytes.
+/// An access that a C library function makes through an argument: the argument's index, the kind of access, and the number of bytes.
 type Access = (u32, SiteKind, u64);
 
-/// The number of bytes that stands for a string with its terminator.
+/// The special byte count that stands for a whole C string with its terminator.
 const STRING: u64 = 0;
 
-/// The accesses of each function whose name is on the line.
+/// The accesses that C library functions make through their arguments. Each row has space-separated function names and their accesses.
 const ACCESSES: &[(&str, &[Access])] = &[
     ("rand_r", &[(0, ReadWrite, 4)]),
     ("erand48 nrand48 jrand48", &[(0, ReadWrite, 6)]),
@@ -71,7 +71,8 @@ const ACCESSES: &[(&str, &[Access])] = &[
     ("setenv rename symlink", &[(0, Read, STRING), (1, Read, STRING)]),
 ];
 
-/// The functions with a format, its position, and its position in the variant of `_FORTIFY_SOURCE`. Each also has a variant for a `va_list`.
+/// The `printf` family: each function, the index of its format argument, and that index in its `_FORTIFY_SOURCE` variant. Each function
+/// also has a variant for a `va_list`.
 const FORMATS: [(&str, u32, u32); 6] = [
     ("printf", 0, 1),
     ("fprintf", 1, 2),
@@ -81,7 +82,7 @@ const FORMATS: [(&str, u32, u32); 6] = [
     ("snprintf", 2, 4),
 ];
 
-/// Adds the statements of a call of this function. `is_checked` means that it is the variant of `_FORTIFY_SOURCE`.
+/// Adds to `found` the accesses that a call of the C library function `name` makes. `is_checked` marks its `_FORTIFY_SOURCE` variant.
 pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut Vec<Statement>) {
     let name = name.trim_start_matches("__isoc23_").trim_end_matches("64");
     let pointer = |number: u32| {

@@ -1,7 +1,7 @@
 //! The objects of a fixed size that functions of the C library fill in when they succeed.
 
-/// The functions whose result is 0 after a success. Each row has their names, and the number and size of each argument that they then
-/// have written, unless it is null. A size of 0 stands for a string with its terminator.
+/// The C library functions that return 0 on success and then have written to their arguments. Each row has their names, and the index and
+/// size of each argument that is written unless it is null. A size of 0 stands for a string with its terminator.
 pub const WRITTEN: &[(&str, &[(u32, u64)])] = &[
     ("gethostname getdomainname getlogin_r", &[(0, 0)]),
     ("ttyname_r ptsname_r __xpg_strerror_r pthread_getname_np", &[(1, 0)]),
@@ -26,10 +26,11 @@ pub const WRITTEN: &[(&str, &[(u32, u64)])] = &[
     ("regcomp", &[(0, 64)]),
 ];
 
-/// The functions that look up an entry. They have written the size here to their second argument if their fifth points to a result.
+/// The C library functions that look up a user or group, with the size of the entry. They have written it to their second argument if their
+/// fifth points to a result.
 pub const LOOK_UPS: &[(&str, u64)] = &[("getpwuid_r getpwnam_r", 48), ("getgrgid_r getgrnam_r", 32)];
 
-/// The value of the row that has this name.
+/// The value of the first row of `table` whose space-separated names include `name`.
 pub fn row<T: Copy>(table: &[(&str, T)], name: &str) -> Option<T> {
     let row = table
         .iter()

@@ -1,8 +1,8 @@
 //! Plain accesses that code for x86-64 may use as atomic ones.
 //!
-//! There every store is a release and every load an acquire, unless the compiler reorders them. So a lock that assembly takes
-//! is often released by a volatile store, or by a plain one behind a compiler barrier. Such an access gets a second site, at
-//! which the runtime orders it with assembly and with unseen code.
+//! On x86-64 every store is a release and every load an acquire, unless the compiler reorders them. So a lock that assembly takes is often
+//! released by a volatile store, or by a plain one behind a compiler barrier. Such an access gets a second instrumentation site, at which
+//! the runtime orders it with assembly and with uninstrumented code.
 
 use crate::ir::{self, Ir, Value, llvm};
 use crate::statement::{Extent, Statement};
@@ -12,10 +12,11 @@ use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_INEXACT, FLAG_VOLATILE};
 use llvm_sys::LLVMOpcode;
 use llvm_sys::core::*;
 
-/// Instructions that may lie between an access and its barrier.
+/// The maximum distance, in instructions, between an access and the compiler barrier that keeps it in place.
 const MAX_DISTANCE: usize = 8;
 
-/// Adds the sites to a function's statements. `has_assembly` says whether the module has atomic accesses in assembly.
+/// Adds a second site after each plain access in `statements` that may act as an atomic one on x86-64. `has_assembly` says whether the
+/// module has atomic accesses in assembly.
 pub fn add(ir: &Ir, statements: &mut Vec<Statement>, has_assembly: bool) {
     for mut access in std::mem::take(statements) {
         let Some(order) = order(&access) else {
@@ -34,7 +35,7 @@ pub fn add(ir: &Ir, statements: &mut Vec<Statement>, has_assembly: bool) {
     }
 }
 
-/// The ordering that the access has on the machine, if the compiler must keep its place.
+/// The memory ordering that a plain access has on x86-64, if it is volatile or near a barrier, so that the compiler cannot move it.
 fn order(access: &Statement) -> Option<MemoryOrder> {
     let is_word = matches!(access.extent, Extent::Bytes(1 | 2 | 4 | 8)) && access.flags & FLAG_INEXACT == 0;
     let is_instruction = matches!(ir::opcode(access.owner), LLVMOpcode::LLVMLoad | LLVMOpcode::LLVMStore);

@@ -7,7 +7,7 @@ use deadheat_wire::object::{MAPPED_NAMES_VARIABLE, MAPPED_SECTION};
 use llvm_sys::core::LLVMSetSourceFileName;
 use llvm_sys::prelude::LLVMModuleRef;
 
-/// Gives the module the name that the driver has mapped for it.
+/// Replaces the module's source file name by the one that the compiler driver has computed for it under `-ffile-prefix-map`.
 pub fn apply(module: LLVMModuleRef) {
     let names = std::env::var(MAPPED_NAMES_VARIABLE).unwrap_or_default();
     let own = source_name(module);

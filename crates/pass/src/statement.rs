@@ -5,33 +5,34 @@ use crate::shim;
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::measure::Measure;
 
-/// How far a statement reaches from its operand.
+/// The range of memory that an instrumented statement accesses, starting at its address operand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// Nothing: no operand, or a freed block.
+    /// No range: the statement has no address operand, or frees a whole block.
     None,
-    /// So many bytes.
+    /// A constant number of bytes.
     Bytes(u32),
-    /// So many bytes as the value says.
+    /// A number of bytes that this IR value gives at run time.
     Dynamic(Value),
     /// The C string at the operand with its terminator.
     CString,
-    /// As many bytes as the C string there has, with its terminator.
+    /// As many bytes as the C string at this other address has, with its terminator.
     CopyOf(Value),
-    /// The same, behind the C string at the operand (over its terminator).
+    /// As many bytes as the C string at this other address has, with its terminator, starting at the terminator of the string at the
+    /// operand.
     Appended(Value),
-    /// As many of so many bytes as a descriptor takes.
+    /// As many of `length` bytes as a write to the file descriptor accepts.
     Sent { descriptor: Value, length: Value },
     /// The bytes that the runtime finds by this rule, with this operand of 64 bits.
     Measured(Measure, Value),
 }
 
-/// One watched statement.
+/// One instrumented statement: a memory access or another operation that the runtime must see.
 #[derive(Clone, Copy, Debug)]
 pub struct Statement {
-    /// The instruction that it is.
+    /// The IR instruction that performs the statement.
     pub owner: Value,
-    /// The instruction before which its site stands (the owner, but for results).
+    /// The instruction before which the instrumentation site is placed. That is `owner`, unless the site reports a result.
     pub before: Value,
     pub kind: SiteKind,
     /// The address; null for statements that touch no memory.
@@ -42,14 +43,15 @@ pub struct Statement {
     pub flags: u8,
     pub order: MemoryOrder,
     pub failure_order: MemoryOrder,
-    /// For a compare-exchange's result: whether it succeeded (an integer). For its expected value: that value.
+    /// For the result site of a compare-exchange, an integer that says whether it succeeded. For the site of its expected value, that
+    /// value.
     pub success: Value,
-    /// Its row in the table of descriptors.
+    /// The statement's row in the table of descriptors, which say what each statement does and where it is in the source.
     pub desc: u32,
 }
 
 impl Statement {
-    /// A statement before `owner` with nothing else known.
+    /// A statement of this kind whose site is directly before `owner`, with no address and defaults for all other fields.
     pub fn new(owner: Value, kind: SiteKind) -> Statement {
         Statement {
             owner,
@@ -66,7 +68,7 @@ impl Statement {
         }
     }
 
-    /// The same, touching memory.
+    /// A statement whose site is directly before `owner`, and that accesses `extent` at `pointer`.
     pub fn access(owner: Value, kind: SiteKind, pointer: Value, extent: Extent) -> Statement {
         Statement {
             pointer,
@@ -75,7 +77,7 @@ impl Statement {
         }
     }
 
-    /// Whether it is an ordinary (not atomic) access of fixed size.
+    /// The size in bytes, if the statement is a non-atomic access of constant size.
     pub fn fixed_access(&self) -> Option<u32> {
         match (self.kind, self.extent) {
             (SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite, Extent::Bytes(n)) => Some(n),
@@ -84,19 +86,19 @@ impl Statement {
     }
 }
 
-/// What was found in a function.
+/// The statements to instrument in one function, and what is known of its inline assembly.
 #[derive(Default)]
 pub struct Watched {
-    /// In the order of the code.
+    /// The statements to instrument, in the order of the code.
     pub statements: Vec<Statement>,
-    /// Inline assembly with memory operands.
+    /// The number of inline assembly statements with memory operands.
     pub assembly: u32,
     /// Some inline assembly could not be decoded.
     pub unseen_assembly: bool,
 }
 
 impl Watched {
-    /// Whether the function needs sites at all: exits alone are no reason.
+    /// Whether the function needs no instrumentation sites. Function exits alone do not count as a reason for any.
     pub fn is_empty(&self) -> bool {
         self.statements.iter().all(|s| s.kind == SiteKind::Exit)
     }

@@ -11,11 +11,11 @@ use llvm_sys::core::LLVMBuildFreeze;
 
 enum Stream {
     Argument(u32),
-    /// The number that stands for a standard stream.
+    /// A standard stream, by the number that stands for it in the runtime.
     Standard(u64),
 }
 
-/// The stream that a function locks. `is_checked` means that it is the variant of `_FORTIFY_SOURCE`.
+/// The stream that the stdio function `name` locks. `is_checked` marks its `_FORTIFY_SOURCE` variant.
 fn locked_by(name: &str, is_checked: bool) -> Option<Stream> {
     let name = name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_");
     Some(match name {
@@ -31,7 +31,7 @@ fn locked_by(name: &str, is_checked: bool) -> Option<Stream> {
     })
 }
 
-/// Flags the accesses of a call that locks a stream, and names the stream ahead of their sites.
+/// If a call locks a stdio stream, flags its accesses, and emits a call before their sites that tells the runtime which stream it is.
 pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, accesses: &mut [Statement]) {
     let Some(stream) = locked_by(name, is_checked) else {
         return;

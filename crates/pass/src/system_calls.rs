@@ -11,16 +11,17 @@ use llvm_sys::{LLVMInlineAsmDialect, LLVMIntPredicate, LLVMLinkage, LLVMOpcode, 
 
 /// The registers of the call's number and of its arguments: rax, rdi, rsi, rdx, r10, r8, r9.
 const INPUTS: [u8; 7] = [0, 7, 6, 2, 10, 8, 9];
-/// The register of the result, and those that the instruction overwrites: rcx and r11.
+/// The register that holds a system call's result: rax. `OVERWRITTEN` has the others that the instruction overwrites: rcx and r11.
 const RESULT: u8 = 0;
 const OVERWRITTEN: [u8; 2] = [1, 11];
-/// Calls that cannot return through a function: `rt_sigreturn`, `clone`, `vfork`, `exit`, `arch_prctl` and `clone3`.
+/// The system calls that cannot return through a function, and so are not sent through the runtime: `rt_sigreturn`, `clone`, `vfork`,
+/// `exit`, `arch_prctl` and `clone3`.
 const UNROUTED: [u64; 6] = [15, 56, 58, 60, 158, 435];
 const CONSTRAINTS: &str = "={ax},{ax},{di},{si},{dx},{r10},{r8},{r9},~{rcx},~{r11},~{memory}";
 
-/// A statement that is one `syscall` instruction.
+/// An inline assembly statement that consists of one `syscall` instruction.
 struct SystemCall {
-    /// In the order of [`INPUTS`].
+    /// The values of the system call's number and arguments, in the order of [`INPUTS`].
     inputs: [Option<Value>; 7],
     /// The position of the result among the statement's outputs.
     result: Option<u32>,
@@ -56,7 +57,7 @@ impl SystemCall {
     }
 }
 
-/// Replaces the function's system calls.
+/// Replaces each `syscall` instruction in the function's inline assembly by a call that goes through the runtime, if that is linked.
 pub fn route(ir: &Ir, function: Value) {
     for call in ir::blocks(function).into_iter().flat_map(ir::instructions) {
         let Some(found) = SystemCall::of(ir, call) else {
@@ -94,7 +95,7 @@ fn outputs(ir: &Ir, ty: Type, position: Option<u32>, result: Value) -> Value {
     }
 }
 
-/// The module's function that executes the instruction.
+/// The module's helper function that executes the `syscall` instruction directly, for programs without the runtime. Created on first use.
 fn direct(ir: &Ir, ty: Type) -> Value {
     const TEXT: &str = "syscall";
     let name = c"dh_direct_system_call".as_ptr();

@@ -10,11 +10,11 @@ use llvm_sys::core::*;
 use llvm_sys::{LLVMOpcode, LLVMTypeKind};
 use std::collections::HashMap;
 
-/// The registers with the low and the high half of the count.
+/// The register in which `rdtsc` returns the low half of the time-stamp counter. `RDX` has the high half.
 const RAX: u8 = 0;
 const RDX: u8 = 2;
 
-/// The part of the count that a register holds.
+/// The part of the time-stamp counter's value that a register holds.
 #[derive(Clone, Copy, PartialEq)]
 enum Part {
     Low,
@@ -31,7 +31,7 @@ enum Place {
     Operand(usize),
 }
 
-/// The parts of the count in a call's result, with their positions.
+/// The parts of the time-stamp counter's value in a call's result, each with the index of its field.
 struct Count(Vec<(u32, Part)>);
 
 impl Count {
@@ -59,7 +59,7 @@ impl Count {
         Some(Count(parts.collect())).filter(|count| !count.0.is_empty())
     }
 
-    /// The result with its count passed through `replace`.
+    /// Emits a copy of the call's `result` in which the time-stamp counter's value has been passed through `replace`.
     fn replaced(&self, ir: &Ir, result: Value, replace: impl Fn(Value) -> Value) -> Value {
         let (name, types) = (c"".as_ptr(), fields(ir::type_of(result)));
         let is_tuple = llvm!(LLVMGetTypeKind(ir::type_of(result))) == LLVMTypeKind::LLVMStructTypeKind;
@@ -97,7 +97,8 @@ fn fields(ty: Type) -> Vec<Type> {
     positions.map(|at| llvm!(LLVMStructGetTypeAtIndex(ty, at))).collect()
 }
 
-/// Where the parts of the count are after these statements. Returns none if they do more than move and join the halves.
+/// The registers and operands that hold the parts of the time-stamp counter after these assembly statements. Returns `None` if the
+/// statements after `rdtsc` do more than move and join the halves.
 fn follow(statements: &[Statement], operand: impl Fn(usize) -> Place) -> Option<HashMap<Place, Part>> {
     let reads =
         |statement: &Statement| matches!(statement, Statement::Instruction(one) if one.mnemonic.starts_with("rdtsc"));
@@ -141,7 +142,7 @@ fn follow(statements: &[Statement], operand: impl Fn(usize) -> Place) -> Option<
     Some(held)
 }
 
-/// Passes each count that the function reads through the runtime.
+/// Passes each value that the function reads from the time-stamp counter through the runtime.
 pub fn route(ir: &Ir, function: Value) {
     for call in ir::blocks(function).into_iter().flat_map(ir::instructions) {
         let Some(count) = Count::of(ir, call) else {

@@ -10,9 +10,11 @@ use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntULT};
 use llvm_sys::core::{LLVMBuildFreeze, LLVMConstNull};
 use std::ffi::c_void;
 
-/// Only the first bytes of a large buffer count, since every call of its function would pay for all.
+/// The maximum number of bytes that are checked when a block is allocated or a local variable's life ends. Checking all of a large buffer
+/// would slow down every call of its function.
 const WATCHED_BYTES: u64 = 256;
-/// The zeros of `calloc` can be read without any other write, so more of them count. The check costs memory for each byte.
+/// The maximum number of bytes that are checked as written by `calloc`. It is higher than for `malloc`, since the zeros can be read without
+/// any other write. The check costs memory for each byte.
 const WATCHED_ZEROS: u64 = 64 << 10;
 
 unsafe extern "C" {
@@ -33,7 +35,7 @@ pub fn of_instruction(ir: &Ir, instruction: Value, found: &mut Vec<Statement>) {
     }
 }
 
-/// Adds the write of the new block, if this is a call of an allocator.
+/// If this is a call of an allocator, adds a statement that writes the new block.
 pub fn of_call(ir: &Ir, call: Value, name: &str, found: &mut Vec<Statement>) {
     let (factors, most): (&[u32], _) = match name {
         "malloc" | "_Znwm" | "_Znam" => (&[0], ir.int(WATCHED_BYTES)),

@@ -8,7 +8,7 @@ use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_MAY_BE_STALE, FLAG_PARKS};
 use llvm_sys::core::*;
 use llvm_sys::{LLVMIntPredicate, LLVMOpcode};
 
-/// Adds the site behind the last of the statements, if that is an atomic load or store.
+/// If the last statement in `found` is an atomic load or store, adds a site after it that lets the runtime apply weak memory effects.
 pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
     let Some(access) = found
         .last_mut()
@@ -117,7 +117,7 @@ pub fn split_weak_exchange(ir: &Ir, attempt: &Statement) -> Option<[Statement; 2
     Some([asks, tells])
 }
 
-/// Flags the last of the statements if it is the update with which the standard library of Rust parks a thread.
+/// Flags the last statement in `found` if it is the atomic update with which Rust's standard library parks a thread.
 pub fn flag_park(update: Value, found: &mut [Statement]) {
     let own = debug_location::read(debug_location::node(update));
     let mut frames = std::iter::successors(own, |frame| {
@@ -131,7 +131,7 @@ pub fn flag_park(update: Value, found: &mut [Statement]) {
     }
 }
 
-/// A fence at this instruction. `Relaxed` stands for one that binds the compiler alone.
+/// A fence statement at this instruction. `Relaxed` stands for a fence that only constrains the compiler.
 pub fn fence(instruction: Value, order: MemoryOrder) -> Statement {
     Statement {
         order,
@@ -139,14 +139,14 @@ pub fn fence(instruction: Value, order: MemoryOrder) -> Statement {
     }
 }
 
-/// The fence that empty assembly is, if it follows an SC read-modify-write. `earlier` are the statements before it.
+/// The fence statement for empty inline assembly, if the last atomic statement in `earlier` is a `seq_cst` read-modify-write.
 pub fn compiler_barrier(call: Value, earlier: &[Statement]) -> Option<Statement> {
     let last_atomic = earlier.iter().rfind(|statement| statement.kind.is_atomic());
     let follows_update = last_atomic.is_some_and(is_sc_update);
     follows_update.then(|| fence(call, MemoryOrder::Relaxed))
 }
 
-/// A new instruction right behind this one, for a site to stand before. A terminator is its own place.
+/// Inserts a placeholder instruction directly after this one, for a site to be placed before. A terminator is returned unchanged.
 pub fn place_after(ir: &Ir, instruction: Value) -> Value {
     let next = llvm!(LLVMGetNextInstruction(instruction));
     if next.is_null() {
@@ -156,7 +156,7 @@ pub fn place_after(ir: &Ir, instruction: Value) -> Value {
     ir.ours(llvm!(LLVMBuildFreeze(ir.builder, ir.int(0), c"".as_ptr())))
 }
 
-/// Whether it is an SC read-modify-write. On a variable that no other thread can reach, that is meant as a fence.
+/// Whether the statement is a `seq_cst` read-modify-write. On a variable that no other thread can reach, that is meant as a fence.
 pub fn is_sc_update(statement: &Statement) -> bool {
     use SiteKind::{Assembly, AtomicCompareExchange, AtomicUpdate};
     matches!(statement.kind, AtomicUpdate | AtomicCompareExchange | Assembly)

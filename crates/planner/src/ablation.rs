@@ -9,12 +9,12 @@ pub const VARIABLE: &str = "DEADHEAT_INTERNAL_ABLATION";
 /// The environment variable by which the corpus asks for each test of a suite to end at its first proof.
 pub const FIRST_PROOF_VARIABLE: &str = "DEADHEAT_INTERNAL_FIRST_PROOF";
 
-/// A search or a special rule.
+/// A search or a special rule of the planner that can be turned off to measure its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// Runs that follow a schedule up to an untested edge, and pause there. The other detection schedules remain.
     EdgeTests,
-    /// Directed runs that belong to no proof.
+    /// Runs that pause threads at a race candidate's accesses, other than those that belong to a proof.
     Directed,
     /// Random schedules without detection.
     Random,
@@ -30,17 +30,17 @@ pub enum Rule {
     EarlySignals,
     /// The separate search of a long test's beginning.
     Beginning,
-    /// The pauses of the opening and of the runs like it.
+    /// Ranked pauses (several threads paused at random, and resumed in random order), in the opening runs and in the later ones like them.
     RankedPauses,
     /// The runs that prefer the newest thread.
     Newest,
     /// The schedule whose pauses wait much longer than the first run took.
     LongLag,
-    /// A run of its own for each edge to a `free`.
+    /// A separate run for each edge (pair of conflicting operations of two threads) whose later operation is a `free`.
     EdgesToFree,
-    /// A run of its own for each other edge.
+    /// A separate run for each edge (pair of conflicting operations of two threads) that does not end in a `free`.
     SingleEdges,
-    /// Short pauses for pairs of a source and a target location.
+    /// Runs that test one pair of conflicting locations with a short pause, which lasts only until the later operation has executed.
     Pairs,
 }
 

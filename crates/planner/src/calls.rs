@@ -9,11 +9,11 @@ use crate::item::{Choice, Item, Observation, RandomRun};
 use crate::schedules::Schedule;
 use crate::search::{Context, Progress, Search, View};
 
-/// See the module.
+/// The search that reverses the order of conflicting C library calls in different threads, such as those on files or the environment.
 #[derive(Debug, Default)]
 pub(crate) struct CallEdges {
     frontier: Frontier,
-    /// That of the run under way.
+    /// The edge test that the current run makes.
     test: Test,
     runs: u32,
 }

@@ -1,4 +1,4 @@
-//! Which candidates get the next directed runs.
+//! Decides which race candidates get the next directed runs, which pause threads at the candidate's accesses.
 //!
 //! Candidates are tried in rounds that double their tries, so that each has some before any has all. The first proven race on each
 //! object gets all its tries at once: they look for the failure that makes it a good finding.
@@ -8,36 +8,36 @@ use crate::item::{Item, Scope};
 use crate::search::{Allowances, Context, OpenGroup, Search, View};
 use deadheat_model::cost::Cost;
 
-/// The tries of an urgent candidate that count as its proof. A true race usually shows in them.
+/// The number of directed runs of an urgent candidate that count as the attempt to prove it. A true race usually shows in them.
 const PROOF_TRIES: u32 = 2;
 
 /// The weight of directed runs among the searches.
 pub(crate) const WEIGHT: u64 = 4;
 
-/// See the module.
+/// The search that schedules directed runs, which pause threads at a race candidate's accesses to prove it or to cause a failure.
 #[derive(Debug)]
 pub(crate) struct Directed {
     /// The hunt's own settings. A resolved candidate is not tried again, so these runs do not begin with a lower effort.
     pub settings: Settings,
     /// The cost of a run without detection.
     pub price: Cost,
-    /// Each item is one try, so that the purse can refuse the next.
+    /// Each work item is a single try, so that the search can stop after any try when its budget is used up.
     pub tries_singly: bool,
 }
 
 impl Directed {
-    /// The allowance of runs that watch the statements of the proven races.
+    /// The number of runs that a step may make if they instrument the statements of the proven races.
     pub fn proof_allowance(&self, view: &View) -> Allowance {
         self.settings.allowance(self.price.max(view.proof_cost))
     }
 
-    /// The limits of a candidate's tries.
+    /// The limits on the directed runs (tries) of each race candidate.
     pub fn tries(&self, view: &View) -> Tries {
         let unproven = (self.settings.allowance(self.price), view.unproven);
         self.settings.tries(unproven, self.proof_allowance(view))
     }
 
-    /// The tries that belong to proofs. With `only_proven`, no further race is attempted.
+    /// The next directed runs that belong to proofs of races. With `only_proven`, no further race is attempted.
     pub fn proofs(&self, context: &Context<'_>, only_proven: bool) -> Vec<Item> {
         // Beside unseen code, only a meeting proves an unordered race. Such races share the runs of one allowance.
         let needs_meeting = |group: &OpenGroup| group.is_unordered && !group.is_proven && !group.is_shared;
@@ -56,7 +56,7 @@ impl Directed {
         })
     }
 
-    /// `until` gives the tries that a group is to have, from its maximum.
+    /// The next work items for the open groups of candidates. `until` gives the number of tries that a group is to reach, from its maximum.
     fn batch(&self, context: &Context<'_>, until: impl Fn(&OpenGroup, u32) -> u32) -> Vec<Item> {
         let usual = self.tries(context.view);
         let item = |(index, group): (usize, &OpenGroup)| {

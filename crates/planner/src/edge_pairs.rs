@@ -1,4 +1,4 @@
-//! The pairs of a source and a target location that wait for a short pause.
+//! The pairs of conflicting code locations (an earlier *source* and a later *target*) that wait for a test with a short pause.
 //!
 //! A long pause skips the values that the object has meanwhile. The test of a pair pauses the thread only until the target has executed,
 //! which interleaves the two threads as closely as possible. When every pair has had a test, pairs are tested again in each run whose set
@@ -10,10 +10,10 @@ use rustc_hash::FxHasher;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{Hash, Hasher};
 
-/// The most pairs that wait for a test. Each keeps the schedule of its run in memory.
+/// The maximum number of location pairs that wait for a test. Each keeps the schedule of its run in memory.
 const MAX_WAITING: usize = 4096;
 
-/// Why a pair gets a test, most promising first.
+/// The reason why a pair of conflicting code locations gets a test, most promising first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
     /// No run showed the pair before.
@@ -30,7 +30,7 @@ pub(crate) struct EdgePairs {
     seen: HashSet<(u64, u64)>,
     /// Hashes of the sets of pairs that runs have shown.
     seen_orders: HashSet<u64>,
-    /// The pairs by priority, occurrences and age. Rare edges come first, since random schedules reverse the frequent ones anyway.
+    /// The pairs to test, by priority, occurrences and age. Rare edges come first, since random schedules reverse frequent ones anyway.
     waiting: BTreeMap<(Priority, u64, usize), Witness>,
     /// The number of pairs that were ever queued.
     queued: usize,
@@ -66,7 +66,7 @@ impl EdgePairs {
         self.waiting.is_empty()
     }
 
-    /// The sources of the pairs that have had no test at all.
+    /// The source locations (those of the earlier operation) of the pairs that have never been tested.
     fn new_sources(&self) -> impl Iterator<Item = u64> {
         let new = self.waiting.iter().take_while(|(key, _)| key.0 == Priority::NewPair);
         new.map(|(_, witness)| witness.edge.source.location)
@@ -77,7 +77,7 @@ impl EdgePairs {
         self.new_sources().next().is_some()
     }
 
-    /// The test of the next pair.
+    /// Removes the most promising pair from the queue, and returns the test that pauses briefly at its earlier operation.
     pub fn test_next(&mut self) -> Option<Test> {
         let (_, witness) = self.waiting.pop_first()?;
         Some(Test {
@@ -87,7 +87,7 @@ impl EdgePairs {
         })
     }
 
-    /// One test for all pairs that have had none.
+    /// A single test that pauses briefly at the source locations of all pairs that have never been tested.
     pub fn test_new(&self) -> Test {
         Test {
             prefixes: Vec::new(),

@@ -1,4 +1,4 @@
-//! The search with detection on, and its stopping rule.
+//! The search that reverses edges (conflicting operations of two threads) with race detection on, and its stopping rule.
 //!
 //! It is finished when every edge is tested and enough schedules in a row showed no new edge, candidate, lock cycle or failure.
 //! Edges that the beginning of a long run has tested, and those inside an async runtime, are *background*: a few runs pause at all of
@@ -12,59 +12,59 @@ use crate::search::{Context, Others, Progress, Search, URGENT_WEIGHT, View};
 use deadheat_model::cost::Cost;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A program with this many edges gets the whole allowance. So does one whose runs cost no more than starting a small program.
+/// A program with this many edges gets the whole run allowance. So does one whose runs cost no more than starting a small program.
 const MANY_EDGES: u64 = 16;
 
-/// The figures of an edge search.
+/// The coverage figures of the search that reverses edges: pairs of conflicting operations of different threads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EdgeCounts {
-    /// The edges that it had to test.
+    /// The number of edges that the search had to test.
     pub edges: u32,
-    /// Those that were reversed.
+    /// The number of edges whose two operations were made to run in the opposite order.
     pub reversed: u32,
-    /// Those that were forced.
+    /// The number of edges whose order is forced: while the first thread was paused, no other thread could reach the object.
     pub forced: u32,
-    /// Their occurrences.
+    /// The number of times that edges occurred, over all runs.
     pub occurrences: u64,
-    /// The occurrences that were tested.
+    /// The number of edge occurrences that were tested by a pause.
     pub occurrences_tested: u64,
-    /// Further edges inside an async runtime, which were tested together.
+    /// The number of further edges inside an async runtime, which were tested together.
     pub in_runtime: u32,
-    /// The most operations of one run whose edges are unknown.
+    /// The largest number of operations in any one run whose edges are unknown.
     pub operations_skipped: u64,
 }
 
 impl EdgeCounts {
-    /// The edges that were reversed or forced.
+    /// The number of tested edges: those that were reversed, or whose order was shown to be forced.
     pub fn tested(&self) -> u32 {
         self.reversed + self.forced
     }
 }
 
-/// See the module.
+/// The search that makes runs with race detection until every edge between threads is tested and the schedules show nothing new.
 #[derive(Debug)]
 pub(crate) struct EdgeSearch {
-    /// The schedules in a row that showed nothing new.
+    /// The number of consecutive schedules that showed no new edge, candidate, lock cycle or failure.
     pub quiet: u32,
-    /// The cost of the cheapest fixed schedule, with detection and without.
+    /// The cost of the cheapest run among the fixed initial schedules, with race detection and without.
     pub price: (Cost, Cost),
     scope: Scope,
     schedules: Schedules,
     origins: BTreeMap<u64, Origin>,
-    /// The locations that the search of the beginning has tested, and whether it reversed them.
+    /// The edge locations that the separate search of a long test's beginning has tested, and whether it reversed them.
     in_beginning: BTreeMap<u64, bool>,
-    /// It only tests the edges that the beginning has not tested.
+    /// This search only tests the edges that the separate search of the test's beginning has not tested.
     is_for_late_edges: bool,
     background: BTreeSet<u64>,
     background_runs: u32,
-    /// The default schedule has run again for a list of hand-offs, which the first run does not make.
+    /// The default schedule has run again to list hand-offs (values passed between threads under a lock), which the first run omits.
     has_repeated_first: bool,
     stopped: u32,
     operations_skipped: u64,
 }
 
 impl EdgeSearch {
-    /// The search that follows this first run.
+    /// Creates the search from the first run's results. `beginning` is the earlier search of a long test's beginning, if there was one.
     pub fn new(
         settings: &Settings,
         scope: Scope,
@@ -101,7 +101,7 @@ impl EdgeSearch {
         search
     }
 
-    /// The share of the edges that are no background.
+    /// The weighted share, from 0 to 1, of the edges that are neither inside an async runtime nor tested in the test's beginning.
     fn share(&self) -> f64 {
         let weights = |(location, origin): (&u64, &Origin)| match origin {
             _ if self.in_beginning.contains_key(location) => (0, 4),
@@ -118,7 +118,7 @@ impl EdgeSearch {
         }
     }
 
-    /// The allowance of runs at this price, whatever share is background.
+    /// The number of runs at this cost that a step may make, before it is scaled down for async runtime and already tested edges.
     fn unshared(&self, settings: &Settings, price: Cost) -> Allowance {
         match self.scope {
             Scope::Beginning => Allowance::of(settings.effort.table().allowance, price).scaled(MINOR_SHARE),
@@ -131,12 +131,12 @@ impl EdgeSearch {
         }
     }
 
-    /// The allowance of an optional step whose runs have this price.
+    /// The number of runs that an optional step may make if each costs `price`.
     pub fn allowance(&self, settings: &Settings, price: Cost) -> Allowance {
         self.unshared(settings, price).scaled(self.share())
     }
 
-    /// The allowance of directed runs. The edges of a runtime are only sampled, so its hand-offs need these runs more than others do.
+    /// The allowance of directed runs. An async runtime's edges are only sampled, so its hand-offs need these runs more than others do.
     pub fn hand_off_allowance(&self, settings: &Settings) -> Allowance {
         match self.in_beginning.is_empty() {
             true => self.unshared(settings, self.price.1),
@@ -144,7 +144,7 @@ impl EdgeSearch {
         }
     }
 
-    /// The schedules that may test a single edge.
+    /// The number of schedules after which no further run is spent on testing a single edge.
     fn singles(&self, settings: &Settings) -> u32 {
         let runs = 2 * self.allowance(settings, self.price.0).runs();
         let edges = (self.origins.len() as u32).min(self.unshared(settings, self.price.0).runs());
@@ -156,7 +156,7 @@ impl EdgeSearch {
         (before + OPENING + runs + 2 * edges).min(settings.optional(u32::MAX).saturating_add(FIXED))
     }
 
-    /// The quiet schedules that a complete search needs.
+    /// The number of consecutive schedules without anything new that a complete search needs.
     fn quiet_needed(&self, settings: &Settings) -> u32 {
         let usual = Effort::Normal.table().quiet;
         let allowance = self.unshared(settings, self.price.0);
@@ -190,12 +190,12 @@ impl EdgeSearch {
             && self.background_runs < wanted
     }
 
-    /// Whether the fixed schedules have run.
+    /// Whether the fixed initial schedules have all run, or too many runs were stopped at their limit.
     pub fn has_begun(&self) -> bool {
         self.schedules.made >= FIXED || self.stopped >= ATTEMPTS
     }
 
-    /// Whether fixed schedules or first tests of edges are left.
+    /// Whether fixed initial schedules or first tests of edges are left, and no run was stopped at its limit.
     pub fn has_open_edges(&self) -> bool {
         self.schedules.has_tests(0) && self.stopped == 0
     }
@@ -238,12 +238,12 @@ impl EdgeSearch {
         self.schedules.observe(schedule, run, self.singles(settings))
     }
 
-    /// The number of edges that are neither reversed nor forced.
+    /// The number of untested edges: those that were neither reversed nor shown to have a forced order.
     pub fn untested(&self) -> u32 {
         self.schedules.frontier.untested().count() as u32 + self.schedules.forgotten
     }
 
-    /// The figures for the report, with the edges that were tested in the beginning.
+    /// The coverage figures for the report, including the edges that the search of the test's beginning has tested.
     pub fn counts(&self) -> EdgeCounts {
         let reversed = self.in_beginning.values().filter(|is_reversed| **is_reversed).count() as u32;
         let forced = (self.in_beginning.len() as u32 - reversed) * u32::from(self.is_for_late_edges);

@@ -12,33 +12,33 @@ use serde::{Deserialize, Serialize};
 /// How far a hunt searches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Effort {
-    /// One detection run, and proofs of what it shows.
+    /// One run with race detection, and proofs of what it shows.
     Quick,
-    /// Also tests every edge, and makes the optional runs that are cheap.
+    /// Like `Quick`, but also tests every edge between threads, and makes the optional runs that are cheap.
     #[default]
     Normal,
     /// No step is limited by its cost, and random schedules go on while they show new orders.
     Thorough,
-    /// The normal search, and then every execution.
+    /// The normal search, and then an enumeration of every execution.
     Exhaustive,
 }
 
-/// The constants of one effort.
+/// The search limits of one effort level.
 pub(crate) struct Table {
-    /// The cost of one optional step. The normal one lets a tiny program have [`MAX_RUNS`].
+    /// The cost that one optional step may use. At the normal effort it lets a tiny program have [`MAX_RUNS`].
     pub allowance: Cost,
-    /// Directed runs of all unproven candidates together, however costly. To miss a real race costs more than the runs.
+    /// The minimum of directed runs for all unproven candidates together, however costly. Missing a real race costs more than the runs.
     pub min_directed_runs: u32,
-    /// Directed runs of one candidate, however costly. A true race usually shows in the first two.
+    /// The minimum number of directed runs for one candidate, however costly. A true race usually shows in the first two.
     pub min_tries: u32,
-    /// Schedules in a row without news that end the search. With 20, news that one schedule in seven shows is missed once in 20 hunts.
+    /// The search ends after this many schedules in a row with nothing new. At 20, what 1 schedule in 7 shows is missed in 1 hunt of 20.
     pub quiet: u32,
-    /// Multiplies the runs with stale reads, and those of the exhaustive search.
+    /// The multiplier for the number of runs with stale reads, and of runs of the exhaustive search.
     pub factor: u32,
 }
 
 impl Effort {
-    /// The directed runs that each of this many candidates gets, however costly they are.
+    /// The minimum number of directed runs that each of this many race candidates gets, however costly the runs are.
     pub fn least_tries(self, candidates: usize) -> u32 {
         let table = self.table();
         (table.min_directed_runs / candidates.max(1) as u32).max(table.min_tries)
@@ -70,7 +70,7 @@ impl Effort {
     }
 }
 
-/// What a planner is given at its start.
+/// The settings with which a planner chooses the runs of a hunt.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// How far to search.
@@ -79,21 +79,21 @@ pub struct Settings {
     pub seed: u64,
     /// The usual probability of a thread switch, in 1/1024.
     pub switch: u32,
-    /// The directed runs of a candidate, if cost does not limit them.
+    /// The number of directed runs for each race candidate, if cost does not limit them.
     pub tries: u32,
     /// The user gave a number of runs or tries, so cost limits no step.
     pub has_fixed_tries: bool,
-    /// The user's maximum of the runs that no verdict needs.
+    /// The user's limit on the number of optional runs: those that the verdict does not need.
     pub max_optional_runs: Option<u32>,
-    /// The weakest model to try.
+    /// The weakest memory model to try.
     pub memory_model: MemoryModel,
     /// The most spurious events of one execution of the exhaustive search. With 0, no wait returns spuriously in any run.
     pub max_spurious: u32,
     /// This process's part of the exhaustive search.
     pub shard: Option<deadheat_dpor::Shard>,
-    /// Schedules without news at the end of the hunts with earlier inputs.
+    /// The number of consecutive schedules that showed nothing new, carried over from the hunts with previous inputs.
     pub earlier_quiet: u32,
-    /// The rule that an ablation has turned off.
+    /// The search or rule that a developer has turned off to measure its effect.
     pub ablated: Option<Rule>,
 }
 
@@ -108,7 +108,7 @@ impl Settings {
         self.effort != Effort::Thorough && !self.has_fixed_tries
     }
 
-    /// The allowance of runs that cost `price` each.
+    /// The number of runs that an optional step may make if each costs `price`.
     pub fn allowance(&self, price: Cost) -> Allowance {
         match self.counts_cost() {
             true => Allowance::of(self.effort.table().allowance, price),
@@ -116,12 +116,12 @@ impl Settings {
         }
     }
 
-    /// `wanted` optional runs, or the user's maximum.
+    /// Caps `wanted` at the user's limit on optional runs.
     pub(crate) fn optional(&self, wanted: u32) -> u32 {
         self.max_optional_runs.map_or(wanted, |max| max.min(wanted))
     }
 
-    /// The limits of directed runs, with the allowances for unproven candidates and for proven ones.
+    /// The limits on a candidate's directed runs, from the allowance and number of unproven candidates and the allowance of proven ones.
     pub fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
         let table = self.effort.table();
         let allowances = if self.effort == Effort::Quick {
@@ -150,33 +150,33 @@ impl Settings {
 /// The limits of a candidate's directed runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Tries {
-    /// Tries after which it is resolved.
+    /// The number of directed runs (tries) after which a race candidate counts as resolved.
     pub max: u32,
-    /// The same for a proven race, whose tries only look for failures.
+    /// The maximum number of directed runs (tries) for a proven race, which only look for failures that it causes.
     pub if_proven: u32,
     /// Whether the first tries run both orders of a race.
     pub both_orders: bool,
 }
 
-/// The runs of an optional step for the cheapest programs.
+/// The maximum number of runs in the allowance of an optional step. The cheapest programs get this many.
 pub(crate) const MAX_RUNS: u32 = 256;
-/// The runs of a sample of random schedules. Runs count as cheap if a step gets this many.
+/// The number of runs in a sample of random schedules. Runs count as cheap if a step can afford this many.
 pub const SAMPLE: u32 = 32;
-/// The items that a search hands out at once. They keep several workers busy, but cannot use each other's results.
+/// The number of work items that a search hands out at once. They keep several workers busy, but cannot use each other's results.
 pub const BATCH: u32 = 8;
 /// A search gives something up after this many runs that failed to do it.
 pub(crate) const ATTEMPTS: u32 = 3;
-/// Work that has an end may take this many allowances: all directed runs together, or every execution.
+/// Finite work, such as all directed runs together or an enumeration of every execution, may use this many allowances of one step.
 pub(crate) const FINITE_ALLOWANCES: u32 = 8;
 /// The share of the allowance for a search that mostly repeats another.
 pub(crate) const MINOR_SHARE: f64 = 0.25;
-/// The runs of one try that takes both orders of a race.
+/// The number of runs in one try that executes both orders of a race.
 const RUNS_PER_ORDER_TRY: u32 = 8;
 
-/// The runs that an optional step may have.
+/// The number of runs that an optional step of a hunt may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Allowance {
-    /// This many, a power of two. With 1, most optional steps are left out.
+    /// At most this many runs, a power of two. With 1, most optional steps are left out.
     Limited(u32),
     /// Cost limits no step.
     Unlimited,
@@ -189,12 +189,12 @@ impl Allowance {
         Allowance::Limited(1 << runs.ilog2())
     }
 
-    /// The usual allowance of runs at `price` each.
+    /// The allowance at the normal effort for runs that cost `price` each.
     pub fn usual(price: Cost) -> Allowance {
         Allowance::of(Effort::Normal.table().allowance, price)
     }
 
-    /// This share of the allowance.
+    /// This allowance multiplied by `share`, and rounded down to a power of two. An unlimited allowance stays unlimited.
     pub(crate) fn scaled(self, share: f64) -> Allowance {
         match self {
             Allowance::Limited(runs) => Allowance::of((f64::from(runs) * share) as Cost, 1),
@@ -202,7 +202,7 @@ impl Allowance {
         }
     }
 
-    /// The runs of one step.
+    /// The number of runs that one step may make. An unlimited allowance gives `MAX_RUNS`.
     pub fn runs(self) -> u32 {
         match self {
             Allowance::Limited(runs) => runs,
@@ -219,7 +219,7 @@ impl Allowance {
         self.runs() >= SAMPLE
     }
 
-    /// `wanted` runs, or as many as a step may have. The cheapest programs get all.
+    /// Caps `wanted` at the number of runs that a step may make. For the cheapest programs there is no cap.
     pub fn at_most(self, wanted: u32) -> u32 {
         match self {
             Allowance::Limited(runs) if runs < MAX_RUNS => wanted.min(runs),
@@ -227,7 +227,7 @@ impl Allowance {
         }
     }
 
-    /// The runs that look for the failures of the races on one object, in each of the steps that do.
+    /// The number of runs that each step may spend on looking for failures caused by the races on one object.
     pub fn runs_per_object(self) -> u32 {
         2 * self.runs()
     }

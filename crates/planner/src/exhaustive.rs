@@ -10,11 +10,11 @@ use crate::search::{Context, Others, Progress, Search, View};
 use deadheat_dpor::{Bounds, Explorer, Job, Progress as Executions};
 use deadheat_model::cost::Cost;
 
-/// See the module.
+/// The search that enumerates a program's executions with partial order reduction, as far as its share of the runs allows.
 #[derive(Debug, Default)]
 pub(crate) struct ExhaustiveSearch {
     pub explorer: Option<Explorer>,
-    /// The cost of the analysis of its runs.
+    /// The total cost of analysing the logs of this search's runs.
     analysis: Cost,
 }
 

@@ -1,16 +1,16 @@
-//! The runs that look for uses of freed blocks that are no race.
+//! The runs that look for uses after free that are not data races.
 
 use crate::effort::{Allowance, SAMPLE};
 use crate::item::{Choice, Item, Scope};
 use crate::policies::Policies;
 use crate::search::{Allowances, Context, Others, Search, View};
 
-/// The baseline's schedule comes first. Then those of the edge search alternate with schedules in which critical sections overtake each
-/// other. The edge search reverses two only if one reads what the other wrote, and a `free` is no such write.
+/// The search for uses after free. After the default schedule, those of the edge search alternate with ones that reorder critical sections.
+/// The edge search reverses two sections only if one reads what the other wrote, and a `free` is no such write.
 #[derive(Debug, Default)]
 pub(crate) struct FreedUses {
     has_checked_baseline: bool,
-    /// The runs of each kind so far.
+    /// The number of runs so far that replayed a schedule of the edge search. `overtaking` counts those that reordered critical sections.
     recorded: u32,
     overtaking: u32,
 }

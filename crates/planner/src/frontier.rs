@@ -1,4 +1,4 @@
-//! The edges that runs have shown, and the run that tests the next one.
+//! The edges (conflicting operations of two threads on one object) that runs have shown, and the run that tests the next one.
 //!
 //! Edges are counted by the location of their source. Such an edge is tested by pausing a thread there for as long as
 //! other threads can run. If one of them reaches the object first, the edge was *reversed*; if not, it is *forced*.
@@ -25,7 +25,7 @@ use std::sync::Arc;
 /// The time slices of each process of a run.
 type Schedule = Arc<[(ProcessName, Vec<Slice>)]>;
 
-/// An edge in the run that showed it.
+/// An edge (two conflicting operations of different threads) together with the schedule of the run that showed it.
 #[derive(Clone, Debug)]
 pub(crate) struct Witness {
     schedule: Schedule,
@@ -43,24 +43,24 @@ enum Status {
 #[derive(Debug)]
 struct Source {
     status: Status,
-    /// The latest sighting, while the edge is untested.
+    /// The run that showed the edge, kept until a test uses it or the edge is resolved.
     witness: Option<Witness>,
     attempts: u32,
 }
 
-/// The part of a run's plan that tests edges.
+/// The part of a run's plan that tests edges: it pauses a thread before an operation, so that a conflicting one can come first.
 #[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct Test {
-    /// The schedule up to the first pause.
+    /// For each process, the recorded schedule to follow up to the first pause.
     pub prefixes: Vec<(ProcessName, Prefix)>,
-    /// Where threads are paused after that, ascending.
+    /// The locations (call stack hashes) at which threads are paused after the recorded prefix, in ascending order.
     pub sources: Vec<u64>,
-    /// For how long.
+    /// How long a paused thread waits.
     pub length: PauseLength,
 }
 
 impl Test {
-    /// Ranked pauses, which prefer these locations.
+    /// A test that pauses several threads at random, most often at these locations, and resumes them in random order.
     pub(crate) fn ranked(sources: Vec<u64>) -> Test {
         Test {
             prefixes: Vec::new(),
@@ -70,26 +70,26 @@ impl Test {
     }
 }
 
-/// See the module.
+/// The edges (conflicting operations of two threads) that runs have shown, with their test status and the queues of pending tests.
 #[derive(Debug, Default)]
 pub struct Frontier {
     sources: BTreeMap<u64, Source>,
-    /// Sources that have no test under way, oldest first; some may have been tested meanwhile.
+    /// The source locations of edges that have no test under way, oldest first. Some may have been tested meanwhile.
     queue: VecDeque<u64>,
     /// The edges that were only tested together with others.
     packed: VecDeque<Witness>,
-    /// The edges to a `free` that wait for their own run, and the sources of all such edges.
+    /// The edges that end in a `free` and wait for a run of their own. `freed_sources` has the source locations of all such edges.
     before_free: VecDeque<Witness>,
     freed_sources: BTreeSet<u64>,
     pub(crate) pairs: EdgePairs,
-    /// Sources that need no test here.
+    /// The source locations whose edges need no test in this search.
     ignored: BTreeSet<u64>,
-    /// Those of them that get a run of their own if one is left, until a run has shown them. Then they are `spare`.
+    /// The ignored source locations that get a run of their own if runs are left. Once a run has shown one, it moves to `spare`.
     sampled: BTreeSet<u64>,
     spare: VecDeque<Witness>,
-    /// Sources that are tested before the others.
+    /// The source locations whose edges are tested before the others, because their code has changed.
     preferred: BTreeSet<u64>,
-    /// Sources that [release a reference](crate::EdgeClass::is_release).
+    /// The source locations whose operations [release a reference](crate::EdgeClass::is_release).
     releases: BTreeSet<u64>,
     occurrences: u64,
     occurrences_tested: u64,
@@ -101,7 +101,7 @@ impl Frontier {
         self.ignored.insert(location);
     }
 
-    /// Takes in what is known of the code at these locations.
+    /// Records what is known of the code at these locations, which decides whether their edges are ignored or tested first.
     pub fn know(&mut self, classes: &[(u64, EdgeClass)]) {
         for (location, class) in classes {
             // The end of one thread and the start of another may order a race by accident, and a run that pauses at both still does.
@@ -114,7 +114,7 @@ impl Frontier {
         }
     }
 
-    /// Takes in what the processes of a run observed during `test`. Returns the number of new edges.
+    /// Records what the processes of a run observed during `test`. Returns the number of new edges.
     pub fn observe(&mut self, test: &Test, processes: &[(ProcessName, &Observed)]) -> usize {
         let schedule = processes
             .iter()
@@ -227,7 +227,7 @@ impl Frontier {
         !self.packed.is_empty() || !self.spare.is_empty() || !self.pairs.is_empty()
     }
 
-    /// The test of all untested edges, from the schedule that showed the oldest.
+    /// A test that follows the schedule which showed the oldest untested edge, and then pauses at all untested edges.
     pub fn test_source(&mut self) -> Option<Test> {
         let location = loop {
             let location = self.queue.pop_front()?;
@@ -251,7 +251,7 @@ impl Frontier {
         })
     }
 
-    /// Ranked pauses, which prefer the untested edges.
+    /// A test that pauses several threads at random, most often at the untested edges, and resumes them in random order.
     pub fn test_ranked(&self) -> Test {
         Test::ranked(self.untested().collect())
     }
@@ -262,17 +262,17 @@ impl Frontier {
         Some(witness.own_test())
     }
 
-    /// The test of the next pair of locations.
+    /// The test of the next pair of conflicting locations, which pauses a thread only until the later operation has executed.
     pub fn test_pair(&mut self) -> Option<Test> {
         self.pairs.test_next()
     }
 
-    /// Whether an edge to a `free` waits for its run.
+    /// Whether an edge whose later operation is a `free` waits for a run of its own.
     pub fn has_edges_to_free(&self) -> bool {
         !self.before_free.is_empty()
     }
 
-    /// The test of the next of them.
+    /// The test of the next edge whose later operation is a `free`.
     pub fn test_edge_to_free(&mut self) -> Option<Test> {
         Some(self.before_free.pop_front()?.own_test())
     }
@@ -282,17 +282,17 @@ impl Frontier {
         self.sources.keys().copied()
     }
 
-    /// The locations of the edges that are neither reversed nor forced, ascending.
+    /// The locations of the untested edges, which were neither reversed nor shown to have a forced order, in ascending order.
     pub fn untested(&self) -> impl Iterator<Item = u64> {
         self.with_status(|status| status == Status::Untested)
     }
 
-    /// The locations of the others.
+    /// The locations of the edges that were reversed or shown to have a forced order, in ascending order.
     pub fn tested(&self) -> impl Iterator<Item = u64> {
         self.with_status(|status| status != Status::Untested)
     }
 
-    /// The locations of those that were reversed.
+    /// The locations of the edges that were reversed, in ascending order.
     pub fn reversed(&self) -> impl Iterator<Item = u64> {
         self.with_status(|status| status == Status::Reversed)
     }
@@ -302,7 +302,7 @@ impl Frontier {
         sources.map(|(location, _)| *location)
     }
 
-    /// The figures for the report.
+    /// The edge coverage figures for the report.
     pub fn coverage(&self) -> EdgeCounts {
         let count = |status| self.with_status(|found| found == status).count() as u32;
         EdgeCounts {
@@ -317,7 +317,7 @@ impl Frontier {
 }
 
 impl Witness {
-    /// The run that tests only this edge.
+    /// The test that pauses only at this edge, after following the schedule that showed it.
     fn own_test(&self) -> Test {
         Test {
             prefixes: self.prefixes(),
@@ -326,7 +326,7 @@ impl Witness {
         }
     }
 
-    /// The schedule up to the edge's source. Other processes follow theirs for as long as they can.
+    /// The recorded schedule of each process, up to the edge's earlier operation. Other processes follow theirs for as long as they can.
     pub fn prefixes(&self) -> Vec<(ProcessName, Prefix)> {
         let prefix = |(process, slices): &(ProcessName, Vec<Slice>)| {
             let reverse = (*process == self.process).then_some(self.edge);

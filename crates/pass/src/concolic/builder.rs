@@ -20,21 +20,21 @@ pub(super) fn run_passes(module: LLVMModuleRef, passes: &std::ffi::CStr) {
     });
 }
 
-/// One function's work: its builder and the expressions of its values.
+/// The state of the symbolic instrumentation of one function: its IR builder, and the symbolic expressions of its values.
 pub struct Concolic<'a> {
     pub ir: &'a Ir,
     pub slots: &'a slots::Slots,
-    /// The expression's number of each value that may have one.
+    /// For each IR value that may be symbolic, the IR value that holds the id of its expression at run time.
     pub ids: HashMap<Value, Value>,
-    /// Of structures with integer fields, the numbers of the fields.
+    /// For each structure value with integer fields, the expression ids of its fields.
     pub fields: HashMap<Value, Vec<Option<Value>>>,
     /// The instruction being instrumented.
     pub at: Value,
-    /// The next branch or address site.
+    /// The IR value that identifies the next branch or address site to the runtime.
     pub site: Value,
-    /// The hash of the calls that led to the function, if accesses are told.
+    /// The hash of the calls that led to the function, if memory accesses are reported to the runtime.
     pub stack: Option<Value>,
-    /// Whose function it is.
+    /// Whether the function belongs to the program, a dependency or a standard library.
     pub origin: origin::Origin,
 }
 
@@ -43,7 +43,7 @@ impl Concolic<'_> {
         llvm!(LLVMConstInt(self.ir.i32, n.into(), 0))
     }
 
-    /// Width of an integer or pointer that has expressions; 0 for all else.
+    /// The width in bits of an integer or pointer type that can have symbolic expressions; 0 for all other types.
     pub fn width(&self, ty: Type) -> u32 {
         llvm!({
             match LLVMGetTypeKind(ty) {
@@ -62,12 +62,12 @@ impl Concolic<'_> {
         self.ids.get(&value).copied()
     }
 
-    /// The number, 0 for what is always concrete.
+    /// The id of the value's symbolic expression, or the constant 0 if the value is always concrete.
     pub fn id_or_zero(&self, value: Value) -> Value {
         self.id(value).unwrap_or_else(|| self.c32(0))
     }
 
-    /// The value in 64 bits.
+    /// Converts an integer or pointer to 64 bits. Values of other types, and wider integers, give 0.
     pub fn wide(&self, value: Value) -> Value {
         match self.width_of(value) {
             0 => self.ir.int(0),
@@ -76,7 +76,7 @@ impl Concolic<'_> {
         }
     }
 
-    /// A call into the runtime.
+    /// Emits a call of the runtime function with this name.
     pub fn call(&self, name: &str, result: Type, arguments: &[Value]) -> Value {
         let types: Vec<Type> = arguments.iter().map(|a| ir::type_of(*a)).collect();
         let ty = self.ir.function_type(result, &types);
@@ -84,7 +84,7 @@ impl Concolic<'_> {
         self.ir.call(ty, callee, arguments)
     }
 
-    /// Whether any of the numbers is not 0.
+    /// Emits a test of whether any of the expression ids is not 0, that is, whether any of their values is symbolic.
     pub fn any(&self, ids: &[Value]) -> Value {
         let mut all = ids[0];
         for id in &ids[1..] {
@@ -95,12 +95,12 @@ impl Concolic<'_> {
         self.ir.compare(LLVMIntPredicate::LLVMIntNE, all, self.c32(0))
     }
 
-    /// Builds before `before` from now on.
+    /// Positions the builder so that new instructions are inserted before `before`.
     pub fn position(&self, before: Value) {
         self.ir.position(before, self.at);
     }
 
-    /// `if condition { body }` before `before`, in a cold block.
+    /// Emits `if condition { body }` before the instruction `before`, with the body in a cold block.
     pub fn guarded(&self, condition: Value, before: Value, body: impl FnOnce()) {
         let end = llvm!(shim::dh_split_cold(condition, before));
         self.position(end);
@@ -108,7 +108,7 @@ impl Concolic<'_> {
         self.position(before);
     }
 
-    /// `if condition { body } else { 0 }`: a number.
+    /// Emits `if condition { body } else { 0 }` before the instruction `before`, and returns the resulting expression id.
     pub fn guarded_id(&self, condition: Value, before: Value, body: impl FnOnce() -> Value) -> Value {
         let head = llvm!(LLVMGetInstructionParent(before));
         let end = llvm!(shim::dh_split_cold(condition, before));
@@ -123,7 +123,7 @@ impl Concolic<'_> {
         )
     }
 
-    /// A φ-node at the start of `before`'s block.
+    /// Emits a φ-node at the start of `before`'s block.
     pub fn merge(&self, before: Value, ty: Type, incoming: &[(Value, LLVMBasicBlockRef)]) -> Value {
         llvm!({
             let block = LLVMGetInstructionParent(before);
@@ -138,7 +138,7 @@ impl Concolic<'_> {
         })
     }
 
-    /// A symbolic address, length or target is fixed to its value here.
+    /// Emits a call that constrains a symbolic address, length or jump target to its concrete value.
     pub fn pin(&self, value: Value, before: Value) {
         if let Some(id) = self.id(value) {
             let some = self.any(&[id]);
@@ -150,7 +150,7 @@ impl Concolic<'_> {
         }
     }
 
-    /// The address of an access is fixed to its value here.
+    /// Emits a call that constrains the symbolic address of a memory access to its concrete value.
     pub fn pin_access(&self, pointer: Value, size: u64, writes: bool, before: Value) {
         if let Some(id) = self.id(pointer) {
             self.guarded(self.any(&[id]), before, || {
@@ -166,7 +166,7 @@ impl Concolic<'_> {
         }
     }
 
-    /// A value becomes concrete in an operation that has no model.
+    /// Emits a call that tells the runtime when a symbolic value becomes concrete, in an operation that has no symbolic model.
     pub fn lost(&self, value: Value, before: Value) {
         if let Some(id) = self.id(value) {
             let some = self.any(&[id]);

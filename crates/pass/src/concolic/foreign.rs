@@ -1,6 +1,7 @@
-//! Calls that may hand input to code without bitcode. The runtime counts them by name.
+//! Instruments calls that may pass symbolic input to code without bitcode, where it is not tracked. The runtime counts them by name.
 //!
-//! Instrumented code takes its name out of the slots, so a name that is still there after the call is that of other code.
+//! An instrumented callee clears its name from the slots that pass call data, so a name that is still there after the call belongs to
+//! uninstrumented code.
 
 use super::builder::Concolic;
 use super::origin::{self, Origin};
@@ -21,7 +22,7 @@ const SINKS: &str = "printf vprintf fprintf vfprintf dprintf __printf_chk __fpri
     pthread_* sem_* mtx_* cnd_* thrd_* tss_* sched_* sig* syscall sleep usleep nanosleep clock_* time gettimeofday \
     srand srandom rand_r getrlimit* getrusage *setjmp *longjmp __longjmp_chk deadheat_* dh_* __cxa_* _Unwind_* \
     _Zn* _Zd* _ZNSo*";
-/// The same of the C++ libraries, by parts of their symbols.
+/// Parts of the symbols of C++ library functions that interpret no input for the program, so that no symbolic input is lost in them.
 const CXX_SINKS: &str = "_Rb_tree _List_node _Prime_rehash __next_prime _Hash_bytes __hash_memory 6locale 8ios_base 9use_facet \
     9has_facet __throw_ _error 9exception invalid_argument out_of_range 6thread __thread_struct condition_variable 5mutex \
     future __assoc_sub_state 6chrono 13basic_ostream __basic_file _M_widen_init __shared_weak_count 9to_string __atomic_ \
@@ -38,7 +39,8 @@ fn is_sink(name: &str) -> bool {
 }
 
 impl Concolic<'_> {
-    /// Whether a call of this external function, or through a pointer if there is no name, may lose input.
+    /// Whether a call may pass symbolic input to code that does not track it. `callee` is an external function, or empty for an indirect
+    /// call.
     pub fn may_lose_input(&self, caller: &str, callee: &str) -> bool {
         if super::calls::is_model(caller) {
             return false;
@@ -49,8 +51,8 @@ impl Concolic<'_> {
         }
     }
 
-    /// Whether the n-th argument of a call points to input. Behind a C++ reference, the first word is followed too, which
-    /// finds the text of a string or a vector.
+    /// Emits a test of whether the n-th argument of a call points to symbolic input. Behind a C++ reference, the first word is followed
+    /// too, which finds the text of a string or a vector.
     pub fn points_to_input(&self, call: Value, n: u32) -> Option<Value> {
         let pointer = ir::operand(call, n);
         let attribute = |name: &str| {
@@ -80,7 +82,8 @@ impl Concolic<'_> {
         )))
     }
 
-    /// After a call that was `given` input.
+    /// Emits code after a call that lets the runtime count it if the callee was uninstrumented. `given` is true if the call got symbolic
+    /// input.
     pub fn count_foreign(&self, call: Value, callee: Value, name: Value, given: Value) {
         let point = llvm!(shim::dh_result_point(call));
         if point.is_null() {

@@ -1,10 +1,10 @@
-//! Sends calls of `snprintf` and `sprintf` that only copy text to a model. The others stay calls without bitcode, so the
-//! input that they lose is counted.
+//! Redirects calls of `snprintf` and `sprintf` that only copy text to a symbolic model. Other calls still go to the C library, which has no
+//! bitcode, so they are counted as losing symbolic input.
 
 use crate::ir::{self, Ir, Value, c_string, llvm};
 use llvm_sys::core::*;
 
-/// Each function, and the position of its format.
+/// The functions that may be redirected to a model, each with the index of its format argument.
 const FUNCTIONS: [(&str, u32); 4] = [
     ("snprintf", 2),
     ("sprintf", 1),

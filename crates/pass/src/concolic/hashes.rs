@@ -21,7 +21,7 @@ fn is_container_hash(name: &str) -> bool {
     }
 }
 
-/// Rewrites the returns of `function` if it is such a hash function.
+/// If `function` is the hash function of a standard container, passes its result through `dh_sym_hash`, which makes keys collide.
 pub fn make_collide(ir: &Ir, function: Value) {
     let result = llvm!(LLVMGetReturnType(LLVMGlobalGetValueType(function)));
     if result != ir.i64 || !is_container_hash(&ir::name(function)) {

@@ -1,7 +1,7 @@
-//! Whose code a function or a branch is: the program's, a dependency's, or a standard library's.
+//! Classifies a function or a branch as code of the program, of a dependency, or of a standard library.
 //!
-//! Branches of standard libraries are treated like those of the models. They do not count as coverage, and their sites
-//! include the call by which the program entered the library.
+//! Branches of standard libraries are treated like those of deadheat's models of library functions. They do not count as coverage, and
+//! their sites include the call by which the program entered the library.
 
 use crate::debug_location;
 use crate::ir::{self, Value, llvm};
@@ -10,11 +10,11 @@ use llvm_sys::core::*;
 /// Where code comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
-    /// The standard library of C++ or Rust, or a model.
+    /// The standard library of C++ or Rust, or one of deadheat's models of library functions.
     Library,
     /// A system header or a crate that cargo downloaded.
     Dependency,
-    /// Everything else.
+    /// The program's own code: all that is neither a standard library nor a dependency.
     Program,
 }
 
@@ -39,7 +39,7 @@ const BACKTRACE: [&str; 5] = [
     "6object4read",
     "11miniz_oxide",
 ];
-/// Further crates of the toolchain. Like those, they are shipped without debug information.
+/// The crates of Rust's toolchain other than those in `BACKTRACE` that are also shipped without debug information.
 const HELPERS: [&str; 4] = ["6adler2", "6memchr", "6object", "14rustc_demangle"];
 
 fn of_file(directory: &str, file: &str) -> Origin {
@@ -83,7 +83,7 @@ pub fn of_function(function: Value) -> Origin {
     of_file(&text(LLVMGetDebugLocDirectory), &file)
 }
 
-/// The origin of an instruction in a function of this origin. They differ where rustc has inlined a function.
+/// The origin of an instruction, given the origin of its function. The two differ where rustc has inlined another function.
 pub fn of_instruction(instruction: Value, function: Origin) -> Origin {
     match debug_location::read(debug_location::node(instruction)) {
         Some(at) if !at.inlined_at.is_null() => of_file(at.directory, at.file),
@@ -119,8 +119,8 @@ pub fn rust_crate(name: &str) -> Option<&str> {
     }
 }
 
-/// Whether a function is only there for Rust's backtraces. A symbol that only ends in such a crate is a generic function that the
-/// crate has instantiated, and which debug builds reuse.
+/// Whether a function only serves to print Rust's backtraces. A symbol that merely ends in the name of a backtrace crate does not count: it
+/// is a generic function that the crate has instantiated, and which debug builds reuse.
 pub fn prints_backtraces(function: Value) -> bool {
     let name = ir::name(function);
     let names = |part: &&str| name.find(part).is_some_and(|at| at + part.len() < name.len());

@@ -8,7 +8,7 @@ use llvm_sys::LLVMOpcode::{LLVMLoad, LLVMStore};
 use llvm_sys::LLVMTypeKind::{LLVMIntegerTypeKind, LLVMPointerTypeKind, LLVMStructTypeKind};
 use llvm_sys::core::*;
 
-/// Splits each such access of a function.
+/// Splits each load or store of a structure with one or two scalar fields in `function` into one access for each field.
 pub fn split(ir: &Ir, function: Value) {
     for access in ir::blocks(function).into_iter().flat_map(ir::instructions) {
         let (stored, pointer) = match ir::opcode(access) {

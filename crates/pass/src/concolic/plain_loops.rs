@@ -1,5 +1,5 @@
-//! Loops without calls get an uninstrumented copy, which runs while no memory and none of the loop's operands has an
-//! expression. That is always so in a mutant's run. The copy counts its branch edges in registers, so it can be vectorised.
+//! Loops without calls get an uninstrumented copy, which runs while no memory and none of the loop's operands is symbolic. That is always
+//! so in a run with a mutated input. The copy counts its branch edges in registers, so it can be vectorised.
 //!
 //! `cpp/plain_loops.cc` makes the copies, and leaves two kinds of placeholder calls that are replaced here.
 
@@ -10,9 +10,9 @@ use llvm_sys::LLVMOpcode::LLVMCall;
 use llvm_sys::core::*;
 use std::collections::HashMap;
 
-/// `i1 (operands of the loop…)`: whether the copy may run.
+/// The placeholder function `i1 (operands of the loop…)`, which says whether the uninstrumented copy of a loop may run.
 const GUARD: &str = "dh.plain.guard";
-/// `void (i64 branch, i64 taken, i64 times)`, at the exits of a copy.
+/// The placeholder function `void (i64 branch, i64 taken, i64 times)`, which reports branch counts at the exits of an uninstrumented loop.
 const COUNT: &str = "dh.plain.count";
 
 fn metadata(instruction: Value, name: &str) -> Option<Value> {
@@ -23,17 +23,17 @@ fn metadata(instruction: Value, name: &str) -> Option<Value> {
     })
 }
 
-/// Whether a block belongs to a copy.
+/// Whether a basic block belongs to the uninstrumented copy of a loop.
 pub fn is_copy(block: llvm_sys::prelude::LLVMBasicBlockRef) -> bool {
     metadata(llvm!(LLVMGetBasicBlockTerminator(block)), "dh.plain").is_some()
 }
 
-/// Whether a branch chooses between a copy (taken) and the instrumented loop.
+/// Whether a branch chooses between the uninstrumented copy of a loop (if taken) and the instrumented loop.
 pub fn is_choice(branch: Value) -> bool {
     metadata(branch, "dh.plain.choice").is_some()
 }
 
-/// The number by which a copy's counts name this branch of the original.
+/// The number by which the counts of a loop's uninstrumented copy refer to this branch of the original loop.
 pub fn number(branch: Value) -> Option<u64> {
     ir::constant(ir::operand(metadata(branch, "dh.plain.branch")?, 0))
 }
@@ -43,7 +43,8 @@ fn calls(instruction: Value, name: &str) -> bool {
 }
 
 impl Concolic<'_> {
-    /// Replaces a guard; whether the instruction was one.
+    /// If `call` is the placeholder that guards a loop's uninstrumented copy, replaces it by a test that nothing is symbolic, and returns
+    /// true.
     pub fn guard_copy(&self, call: Value) -> bool {
         if !calls(call, GUARD) {
             return false;
@@ -66,7 +67,8 @@ impl Concolic<'_> {
     }
 }
 
-/// Adds the counts of a function's copies to the hits of the original branches, which `hits` has by their numbers.
+/// Emits code that adds the branch counts of a function's uninstrumented loop copies to the hit counters of the original branches. `hits`
+/// has those counters by branch number.
 pub fn add_counts(ir: &Ir, function: Value, hits: &HashMap<u64, Value>) {
     let copies = ir::blocks(function).into_iter().filter(|block| is_copy(*block));
     for call in copies.flat_map(ir::instructions).filter(|i| calls(*i, COUNT)) {
