@@ -22,8 +22,8 @@ pub struct Runner {
 }
 
 impl Runner {
-    /// Finds the configured runner, if any, by asking cargo, which alone knows all its sources of configuration. A verbose `cargo test
-    /// --no-run` prints each command that it would run.
+    /// Finds the configured runner, if any, by asking cargo, which alone knows all its sources of configuration.
+    /// A verbose `cargo test --no-run` prints each command that it would run.
     pub fn configured(cargo: &Cargo, arguments: &[OsString]) -> Result<Option<Runner>, Box<dyn Error>> {
         let mut query: Vec<OsString> = ["--no-run", "--verbose", "--color=never"].map(Into::into).into();
         query.extend(without_output_options(before_dashes(arguments)));
