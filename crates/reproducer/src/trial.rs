@@ -11,31 +11,31 @@ use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
 const RUNS: usize = 5;
-/// A reproducer ends by itself well before this.
+/// The time limit of one native run. A reproducer normally ends by itself well before it.
 const TIME_LIMIT: Duration = Duration::from_secs(40);
 
 /// How one run of a reproducer ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Run {
-    /// It failed in the round with this number, counted from 1.
+    /// The run failed in the repetition (round) of the scenario with this number, counted from 1.
     Failed(u64),
-    /// The process died, for example of a signal, so its round is unknown.
+    /// The process died, for example from a signal, so the number of the failing round is unknown.
     Crashed,
-    /// It made this many rounds without a failure.
+    /// The run repeated the scenario this many times without a failure.
     Passed(u64),
-    /// It was stopped at the time limit. This does not count as a failure.
+    /// The run was stopped at the time limit. This does not count as a failure.
     Stopped,
 }
 
-/// The native runs of a reproducer.
+/// The results of running a reproducer natively several times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trial {
-    /// How each ended.
+    /// The result of each run.
     pub runs: Vec<Run>,
 }
 
 impl Trial {
-    /// How many runs failed or crashed.
+    /// The number of runs that failed or crashed.
     pub fn failures(&self) -> usize {
         self.runs
             .iter()
@@ -104,7 +104,7 @@ pub fn try_natively(manifest: &Path, test: &str, offline: bool) -> Result<Trial,
     })
 }
 
-/// Cargo, started in the user's package so that its configuration and toolchain apply.
+/// A cargo command that starts in the user's package, so that the package's configuration and toolchain apply.
 fn cargo(subcommand: &str, directory: &Path, offline: bool) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     command.arg(subcommand).args(offline.then_some("--offline"));

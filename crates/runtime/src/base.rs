@@ -1,4 +1,4 @@
-//! System calls, own memory, the plan and the record file.
+//! The runtime's lowest layer: system calls, its own memory, the run's plan (its settings) and the file of result records.
 
 pub mod bytes;
 pub mod exported;

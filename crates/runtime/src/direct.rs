@@ -1,4 +1,4 @@
-//! Directed runs: targets, meetings, unordered pairs and freed blocks.
+//! Runs that are directed at a candidate bug: they watch target statements, pause threads at them, and check order and freed blocks.
 
 mod added_lock;
 mod atomic_region;

@@ -1,4 +1,4 @@
-//! The one interface by which a layer calls those above it.
+//! The only interface through which a lower layer of the runtime calls the layers above it.
 //!
 //! The scheduler announces what threads do, and asks a few questions, without knowing who listens. [`wire`] connects the
 //! functions of this module to an [`Observer`]. That happens at link time, so the calls are direct and can be inlined.
@@ -19,13 +19,13 @@ use types::*;
 
 /// Where the process came to its end.
 pub struct Place {
-    /// Thread and stack.
+    /// The thread in which the process ended, and its call stack.
     pub at: (ThreadId, Vec<u64>),
-    /// Address of a memory fault.
+    /// The faulting address, if a memory fault ended the process.
     pub fault: Option<u64>,
 }
 
-/// Why a run goes no further.
+/// Why a run can make no further progress.
 #[derive(Clone, Copy)]
 pub enum Stuck<'a> {
     /// Every thread waits for another.
@@ -34,13 +34,13 @@ pub enum Stuck<'a> {
     Cycle(ThreadId),
     /// The threads only yield or spin.
     Hang { yields: u64 },
-    /// These threads are blocked, and the others repeat themselves.
+    /// These threads are blocked, and the others only repeat the same operations.
     Stalled(&'a [ThreadId]),
 }
 
 macro_rules! interface {
     ($($(#[$doc:meta])* fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty = $default:expr)?;)*) => {
-        /// Receives the events. By default it ignores them.
+        /// A receiver of the scheduler's events. The default methods ignore them.
         #[allow(unused_variables)]
         pub trait Observer {
             $($(#[$doc])* fn $name($($argument: $type),*) $(-> $result)? { $($default)? })*
@@ -81,37 +81,37 @@ interface! {
     fn before_request(t: &Thread);
     /// The running thread is about to create a process.
     fn before_process();
-    /// A new thread has the token for the first time.
+    /// A new thread holds the scheduler token for the first time.
     fn thread_started(t: &Thread);
-    /// The thread has the token again.
+    /// The thread holds the scheduler token again.
     fn thread_resumed(t: &Thread, step: u64);
-    /// The thread gives up the token for the last time.
+    /// The thread gives up the scheduler token for the last time.
     fn thread_ended(t: &Thread, step: u64);
-    /// The kernel thread that held the token has exited without the runtime's knowledge.
+    /// The kernel thread that held the scheduler token has exited without the runtime's knowledge.
     fn thread_vanished(t: &Thread);
 
     /// The thread has reached a scheduling point, before this operation.
     fn arrives(t: &Thread, step: u64, next: &Operation);
     /// The thread has passed the scheduling point of an operation on this object.
     fn uses_object(t: &Thread, kind: ObjectKind, address: u64);
-    /// The thread begins the wait that its record names.
+    /// The thread begins to wait. `t.wait` says what it waits for.
     fn waits(t: &Thread, step: u64);
     /// The thread continues after this wait.
     fn wait_ended(t: &Thread, wait: Wait);
-    /// The thread has acquired a lock. Returns the location of that.
+    /// The thread has acquired a lock. Returns the code location of the acquisition.
     fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot = Spot::default();
     /// The thread is about to release a lock.
     fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode);
-    /// The thread that runs next in a scripted run, unless the policy is to decide.
+    /// Returns the thread that runs next in a scripted run, or `None` to let the scheduling policy decide.
     fn pick(question: &Question<'_>) -> Option<ThreadId> = None;
     /// The policy has paused two threads at conflicting accesses.
     fn threads_met(met: &Met, step: u64);
 
-    /// Locks that the thread has passed without a scheduling decision must be reported to the scheduler now.
+    /// The lock operations that the thread has made without a scheduling decision must be reported to the scheduler now.
     fn settle_locks(t: &Thread);
-    /// The same for the running thread's repeated atomic operations.
+    /// The running thread's batch of repeated atomic operations must be reported to the scheduler now.
     fn settle_loads();
-    /// The current state of a part of a lock cycle at which the thread is paused.
+    /// Returns the up-to-date operation of a thread that is paused at its part of a predicted lock cycle.
     fn cycle_part(t: &Thread, part: CyclePart) -> Operation = Operation::Part(part);
     /// The address of the lock that the thread has acquired last, if that is an atomic variable.
     fn innermost_lock_word(t: &Thread) -> Option<u64> = None;
@@ -125,7 +125,7 @@ interface! {
 
     /// `dlopen` has returned, and these files are loaded.
     fn libraries_loaded(images: &[Image], opened: u64);
-    /// The run goes no further, and ends next.
+    /// The run can make no further progress, and is about to end.
     fn is_stuck(stuck: Stuck<'_>);
     /// The run ends.
     fn run_ends(how: EndKind, place: Option<Place>);

@@ -1,8 +1,8 @@
 //! Runs in place: a *worker* process makes run after run, and restores its memory in between.
 //!
-//! All that a run changes must therefore be memory. So every system call comes here: those of the runtime directly, and all
-//! others as a signal of syscall user dispatch ([`entry`]). Threads, signals and mappings are emulated, and harmless calls go
-//! on to the kernel ([`calls`]). The C library's own thread code then runs on [`fibers`], and none of its layouts must be known.
+//! Everything that a run changes must therefore be memory. So every system call comes here: those of the runtime directly, and all others
+//! as a signal of syscall user dispatch ([`entry`]). Threads, signals and mappings are emulated, and harmless calls go on to the kernel
+//! ([`calls`]). The C library's own thread code then runs on [`fibers`], so none of its data layouts need to be known.
 //!
 //! A call that cannot be undone *spends* the worker, which ends after the run. A call that needs kernel threads, or that is not
 //! known, *abandons* the run before it takes effect, and the tool makes that run again in a forked process.
@@ -32,7 +32,7 @@ use control::{OWN, control};
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 
-/// The addresses to which hidden arguments point. Nothing is ever mapped there.
+/// The addresses that command-line arguments point to while they are hidden from a run. Nothing is mapped there, so any use faults.
 pub const HIDDEN_ARGUMENTS: Range<u64> = 0x2fff_0000_0000..0x2fff_0010_0000;
 
 const STACK_SIZE: usize = 64 << 10;
@@ -46,19 +46,20 @@ impl Stack {
     }
 }
 
-/// All state of the layer. It begins as zeroes, and `start` writes the fields for which those are not valid.
+/// All state of the layer that emulates system calls for in-place runs. It begins as zeroes; `start` sets the fields that need other
+/// values.
 #[repr(C)]
 pub struct Layer {
     /// The stack of signal handlers and of emulated calls. Its overflow would fault below [`OWN`].
     call_stack: Stack,
     driver_stack: Stack,
-    /// The process id that runs are told. It is the server's, which the C library has stored.
+    /// The process ID that runs see. It is that of the fork server, which the C library has stored.
     pid: i32,
-    /// What the kernel answers to a `clone3` without arguments.
+    /// The error that the kernel returns for a `clone3` without arguments.
     clone3_error: isize,
-    /// The run descends from one whose arguments were hidden, so it may hold pointers to those.
+    /// Whether the run descends from one whose command-line arguments were hidden, so that it may hold pointers to those.
     had_hidden_arguments: bool,
-    /// If the run is abandoned now, hidden arguments may be the cause.
+    /// Whether hidden command-line arguments may be the cause if the run is abandoned now.
     lacks_arguments: bool,
     actions: signals::Actions,
     descriptors: descriptors::Descriptors,
@@ -70,7 +71,7 @@ pub struct Layer {
 
 const _: () = assert!(size_of::<Layer>() as u64 <= control::CONTROL_AT - OWN.start);
 
-/// The state of the layer.
+/// Returns the state of the layer that emulates system calls.
 ///
 /// # Safety
 /// [`start`] has succeeded, and no earlier reference is used after this one.
@@ -79,24 +80,24 @@ unsafe fn layer<'a>() -> &'a mut Layer {
     unsafe { &mut *(OWN.start as *mut Layer) }
 }
 
-/// Whether this process is making a run in place.
+/// Whether this process is making a run in place: with emulated system calls, in a process that is restored and reused afterwards.
 #[inline(always)]
 pub fn is_on() -> bool {
     sys::IS_EMULATED.load(Relaxed)
 }
 
-/// What a worker knows of the server that it was forked from.
+/// What a worker process knows of the fork server that it was forked from.
 #[derive(Clone, Copy)]
 pub struct Origin {
     pid: i32,
-    /// The word that the kernel clears when the main thread ends.
+    /// The address of the thread ID word that the kernel clears when the main thread ends.
     id_word: *mut i32,
-    /// The parent of both.
+    /// The process ID of the parent of both the server and the worker.
     parent: i32,
 }
 
 impl Origin {
-    /// That of the forks of this process.
+    /// Describes the calling process as the origin of the workers that it forks.
     pub fn here() -> Origin {
         let mut id_word = core::ptr::null_mut();
         // SAFETY: the kernel writes a pointer, or refuses. Workers read this process's code, which Yama must allow.
@@ -158,7 +159,7 @@ pub unsafe fn start<T>(origin: Origin, makes_one_run: bool, driver: DriverFuncti
     true
 }
 
-/// Lets the driver take a snapshot. Returns at once, and again in each run that begins with that snapshot.
+/// Pauses the run, so that the worker's driver can take a snapshot. Returns at once, and again in each run that begins with that snapshot.
 pub fn pause() {
     sys::IS_EMULATED.store(false, Relaxed);
     // SAFETY: the driver's registers are saved while a run goes on.
@@ -170,20 +171,20 @@ pub fn pause() {
     sys::IS_EMULATED.store(true, Relaxed);
 }
 
-/// The mapping that would hold an address in a forked run, if this layer knows better than the kernel.
+/// The mapping that would contain an address in a forked run. `None` unless this is an in-place run whose mappings are emulated.
 pub fn mapping(address: u64) -> Option<Range<u64>> {
     // SAFETY: a run is going on, and the layer is not entered.
     is_on().then(|| unsafe { layer() }.space.mapping(address)).flatten()
 }
 
-/// An empty event counter with a high number, if this layer has one for the run.
+/// An eventfd with a zero count and a high descriptor number, if the worker has one for this in-place run.
 pub fn event_descriptor() -> Option<i32> {
     // SAFETY: a run is going on, and the layer is not entered.
     let layer = is_on().then(|| unsafe { layer() })?;
     Some(layer.descriptors.event).filter(|fd| *fd >= 0 && !layer.space.is_spent())
 }
 
-/// Calls `discard`, which gives back several ranges and writes to none of them. In place, they then need only one look at the count of faults.
+/// Calls `discard`, which discards several memory ranges and writes to none. An in-place run then checks the page fault count only once.
 pub fn discarding(discard: impl FnOnce()) {
     if !is_on() {
         return discard();
@@ -198,19 +199,19 @@ pub fn discarding(discard: impl FnOnce()) {
     unsafe { layer().space.pages.is_current = false };
 }
 
-/// The driver's access to the layer.
+/// The handle through which a worker's driver, the loop that makes its runs, saves, restores and resumes the program.
 pub struct Driver(());
 
 /// What the tool must know of a run that has ended.
 pub struct Effects {
-    /// It may have changed files or used the network.
+    /// Whether the run may have changed files or used the network.
     pub is_outside: bool,
-    /// The worker cannot make a further run, or should not.
+    /// Whether the worker cannot make another run, or a new worker would be faster.
     pub is_spent: bool,
 }
 
 impl Driver {
-    /// Takes the first snapshot. All runs use this directory.
+    /// Creates the driver's handle and takes the first snapshot. All runs use `directory` for their outputs.
     ///
     /// # Safety
     /// The caller is the function that [`start`] has called, and calls this once.
@@ -247,18 +248,19 @@ impl Driver {
         self.layer().difference()
     }
 
-    /// Takes a snapshot of the paused run, if that is possible.
+    /// Takes a snapshot of the paused run under `key`, if that is possible.
     pub fn save(&mut self, key: u64) {
         self.layer().save(key, false);
     }
 
-    /// The same for a run that is about to get its arguments.
+    /// Takes a snapshot of a paused run that is about to get its command-line arguments, so that runs with different arguments can share
+    /// it.
     pub fn save_shared(&mut self, key: u64) {
         self.layer().save(key, true);
         self.layer().lacks_arguments = false;
     }
 
-    /// Says whether the arguments of the next run were hidden at some time, and whether they still are.
+    /// Sets whether the command-line arguments of the next run were hidden at some time, and whether they still are.
     pub fn watch_arguments(&mut self, were_hidden: bool, are_hidden: bool) {
         let layer = self.layer();
         (layer.had_hidden_arguments, layer.lacks_arguments) = (were_hidden, are_hidden);
@@ -279,7 +281,7 @@ impl Driver {
         self.layer().descriptors.set_input(input);
     }
 
-    /// Lets the program run.
+    /// Runs the program until it pauses, ends or is abandoned, and returns which of those happened.
     pub fn resume(&mut self) -> Event {
         let layer = self.layer();
         // SAFETY: the main fiber is paused.

@@ -46,7 +46,7 @@ struct Dependency {
     path: Option<String>,
 }
 
-/// The user's package.
+/// The user's Cargo package, against which a reproducer is built.
 pub(super) struct Package {
     pub directory: PathBuf,
     pub target_directory: PathBuf,

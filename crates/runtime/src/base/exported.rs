@@ -1,11 +1,11 @@
 //! The names that the runtime exports. Every run looks up its libraries' imports here, so the index is built at compile time.
 
 const LIST: &str = include_str!("../../exports.txt");
-/// More than twice the number of lines.
+/// The number of slots in the hash table of exported names. It must be more than twice the number of names.
 const SLOTS: usize = 2048;
 const EMPTY: u16 = u16::MAX;
 
-/// A hash table with linear probing, of the offsets at which lines start.
+/// A hash table with linear probing of the exported names. Each slot holds the offset of a name's line in `LIST`.
 static INDEX: [u16; SLOTS] = {
     assert!(LIST.len() < EMPTY as usize);
     let mut index = [EMPTY; SLOTS];
@@ -49,7 +49,7 @@ pub fn exports(name: &str) -> bool {
     offsets.any(|offset| line(offset.into()) == name.as_bytes())
 }
 
-/// Names of functions that synchronise begin so.
+/// The name prefixes of the C library's synchronisation functions.
 pub const FAMILIES: [&str; 6] = ["pthread_", "sem_", "mtx_", "cnd_", "thrd_", "call_once"];
 
 /// Whether a function synchronises threads.

@@ -1,4 +1,4 @@
-//! The address space of a process that has loaded itself again at fixed addresses.
+//! The address space layout of a process that has reloaded itself at fixed addresses, so that all its runs have the same addresses.
 
 use crate::base::held::Shared;
 use crate::base::sys::sys;
@@ -20,12 +20,12 @@ pub fn has_fixed_addresses() -> bool {
     RELOADED.get() || personality > 0 && personality & libc::ADDR_NO_RANDOMIZE as isize != 0
 }
 
-/// Whether this address is reserved by the reload and holds nothing that is in use.
+/// Whether the process has reloaded itself at fixed addresses and this address lies in the old part, which is no longer used.
 pub fn is_abandoned(address: u64) -> bool {
     RELOADED.get() && address >= STACK_END
 }
 
-/// Maps `len` writable bytes for stubs, if that area exists and `is_near` accepts their address.
+/// Maps `len` writable bytes for code stubs. `None` unless the fixed layout is in use, has space, and `is_near` accepts the address.
 pub fn map_stubs(len: u64, is_near: impl Fn(u64) -> bool) -> Option<u64> {
     let at = NEXT_STUBS.get();
     if !RELOADED.get() || at + len > EXECUTABLE || !is_near(at) {
@@ -40,5 +40,5 @@ pub fn protect(range: Range<u64>, protection: i32) -> bool {
     unsafe { sys!(libc::SYS_mprotect, range.start, range.end - range.start, protection) == 0 }
 }
 
-/// Addresses that have their cells at the usual distance.
+/// The address ranges whose shadow cells lie at the standard offset: the executable with its heap, and the mappings with the stacks.
 pub const RANGES: [Range<u64>; 2] = [0x5500_0000_0000..0x5700_0000_0000, 0x7d00_0000_0000..0x8000_0000_0000];

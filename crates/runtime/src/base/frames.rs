@@ -3,18 +3,18 @@
 use core::arch::asm;
 use core::mem::MaybeUninit;
 
-/// A place on a stack, such as where a thread left the program's code.
+/// A position on a call stack, such as the point where a thread entered the runtime from the program's code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Frame {
-    /// Code address, mostly a return address.
+    /// The code address, usually a return address.
     pub pc: u64,
-    /// The frame pointer there.
+    /// The frame pointer at that code address.
     pub frame: u64,
-    /// The stack pointer there; 0 if unknown.
+    /// The stack pointer at that code address; 0 if unknown.
     pub stack: u64,
 }
 
-/// Where the function that expands this was called from.
+/// Returns the `Frame` of the caller of the function in which this macro is expanded.
 macro_rules! frame {
     () => {
         $crate::base::frames::frame_at($crate::base::frames::frame_pointer())
@@ -36,10 +36,10 @@ pub fn frame_at(base: u64) -> Frame {
     }
 }
 
-/// The frame pointer.
+/// Returns the current function's frame pointer.
 ///
-/// The prologue that sets it up may be put off until the frame is needed, behind a first test of the arguments,
-/// say; a slot of the frame in use makes it needed here.
+/// The compiler may delay the prologue that sets it up until the frame is needed, for example until after a first test of the arguments.
+/// Using a stack slot here forces the prologue to run first.
 #[inline(always)]
 pub fn frame_pointer() -> u64 {
     let slot = MaybeUninit::<u64>::uninit();

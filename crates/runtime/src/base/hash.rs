@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Default)]
 pub struct FixedState;
 
-/// See [`FixedState`].
+/// The deterministic hasher that [`FixedState`] builds.
 pub struct FixedHasher(u64);
 
 impl core::hash::BuildHasher for FixedState {

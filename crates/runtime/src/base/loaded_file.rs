@@ -24,23 +24,23 @@ const R_X86_64_GLOB_DAT: u64 = 6;
 const R_X86_64_JUMP_SLOT: u64 = 7;
 const PAGE: u64 = 4096;
 
-/// A loaded file. Its tables stay mapped while no other thread runs.
+/// An executable or shared library that the dynamic loader has mapped. Its tables stay mapped while no other thread runs.
 pub struct LoadedFile {
-    /// Its name without the directory.
+    /// The file name without the directory.
     pub name: &'static [u8],
     bias: u64,
     headers: &'static [Elf64_Phdr],
 }
 
-/// A place that the loader fills with the address of a symbol.
+/// A relocation: a memory slot that the dynamic loader fills with the address of a symbol.
 pub struct Reference {
     /// The symbol's name.
     pub name: &'static CStr,
-    /// The address of the place.
+    /// The address of the slot that the loader fills.
     pub slot: u64,
-    /// It is in the global offset table, and not in a variable.
+    /// Whether the slot is in the global offset table rather than in a variable.
     pub is_in_table: bool,
-    /// Only calls use it, and the loader may fill it at the first one.
+    /// Whether only calls use the slot (a PLT slot), so that the loader may fill it lazily at the first call.
     pub is_call: bool,
     index: u64,
     symbol: Elf64_Sym,
@@ -61,12 +61,12 @@ unsafe extern "C" fn collect(info: *mut dl_phdr_info, _size: usize, files: *mut 
 }
 
 impl Reference {
-    /// Whether it refers to a function that the file does not define.
+    /// Whether the relocation refers to a function that the file does not define.
     pub fn is_imported_function(&self) -> bool {
         self.symbol.st_shndx == 0 && matches!(self.symbol.st_info & 0xf, STT_FUNC | STT_GNU_IFUNC)
     }
 
-    /// The address that it holds.
+    /// The address that the slot currently holds.
     pub fn value(&self) -> u64 {
         // SAFETY: the loader has relocated this place.
         unsafe { (self.slot as *const u64).read_unaligned() }
@@ -74,7 +74,7 @@ impl Reference {
 }
 
 impl LoadedFile {
-    /// All of them, the executable first.
+    /// Lists all loaded files, the executable first.
     pub fn all() -> Vec<LoadedFile> {
         let mut files: Vec<LoadedFile> = Vec::new();
         // SAFETY: the callback gets our vector back.
@@ -87,19 +87,19 @@ impl LoadedFile {
         of_kind.map(|header| self.bias + header.p_vaddr..self.bias + header.p_vaddr + header.p_memsz)
     }
 
-    /// Whether the address lies in one of its segments.
+    /// Whether the address lies in one of the file's segments.
     pub fn contains(&self, address: u64) -> bool {
         self.segments(libc::PT_LOAD).any(|segment| segment.contains(&address))
     }
 
-    /// Whether the address lies in one of its executable segments.
+    /// Whether the address lies in one of the file's executable segments.
     pub fn is_code(&self, address: u64) -> bool {
         let holds = |header: &Elf64_Phdr| address.wrapping_sub(self.bias + header.p_vaddr) < header.p_memsz;
         let mut code = self.headers.iter().filter(|header| header.p_flags & libc::PF_X != 0);
         code.any(|header| header.p_type == libc::PT_LOAD && holds(header))
     }
 
-    /// The id that the linker has given it.
+    /// The file's GNU build ID.
     pub fn build_id(&self) -> Option<&'static [u8]> {
         const NT_GNU_BUILD_ID: u32 = 3;
         self.segments(libc::PT_NOTE).find_map(|segment| {
@@ -127,13 +127,13 @@ impl LoadedFile {
         found.map(|entry| entry[1])
     }
 
-    /// The address of a table. The loader relocates it in place, except in a read-only dynamic section.
+    /// The address of the table with this dynamic tag. The loader relocates the entry in place, except in a read-only dynamic section.
     fn table(&self, tag: u64) -> Option<u64> {
         self.dynamic(tag)
             .map(|value| if value < self.bias { self.bias + value } else { value })
     }
 
-    /// Reads symbols by index, each with its name.
+    /// Returns a function that maps an index to the file's dynamic symbol and its name.
     fn symbols(&self) -> Option<impl Fn(u64) -> (&'static CStr, Elf64_Sym)> {
         let (symbols, strings) = (self.table(DT_SYMTAB)?, self.table(DT_STRTAB)?);
         // SAFETY: indices come from the file's own hash table and relocations.
@@ -146,7 +146,7 @@ impl LoadedFile {
         })
     }
 
-    /// The symbols that it defines, each with its address.
+    /// The dynamic symbols that the file defines, each with its address.
     pub fn definitions(&self) -> impl Iterator<Item = (&'static [u8], u64)> {
         // SAFETY: the file's hash table.
         let count = self
@@ -160,7 +160,7 @@ impl LoadedFile {
         defined.map(|(name, symbol)| (name.to_bytes(), self.bias + symbol.st_value))
     }
 
-    /// The places that hold the address of a symbol.
+    /// The file's relocation slots that hold the address of a symbol.
     pub fn references(&self) -> impl Iterator<Item = Reference> {
         let symbol = self.symbols();
         let table = |(start, size)| Some(self.table(start)?..self.table(start)? + self.dynamic(size)?);
@@ -186,7 +186,7 @@ impl LoadedFile {
         })
     }
 
-    /// The file and the version that a reference asks for.
+    /// The library name and the symbol version that a relocation requires.
     pub fn needed_version(&self, reference: &Reference) -> Option<(&'static [u8], &'static CStr)> {
         let (strings, mut need) = (self.table(DT_STRTAB)?, self.table(DT_VERNEED)?);
         // SAFETY: the file's own tables. Both kinds of entry have four words, of which the last is the distance to the next.
@@ -209,7 +209,7 @@ impl LoadedFile {
         }
     }
 
-    /// Changes a reference. Returns false if it lies in memory that cannot be written.
+    /// Writes `value` into a relocation slot. Returns false if the slot lies in memory that cannot be made writable.
     pub fn write(&self, slot: u64, value: u64) -> bool {
         let is_writable = |header: &Elf64_Phdr| {
             let offset = slot.wrapping_sub(self.bias + header.p_vaddr);

@@ -9,9 +9,9 @@ pub struct Mapping<'a> {
     /// The `PROT_*` flags.
     pub protection: i32,
     pub is_shared: bool,
-    /// Where it begins in its file.
+    /// The offset at which the mapping begins in its file.
     pub offset: u64,
-    /// The path of its file, a name in brackets, or nothing.
+    /// The path of the mapped file, a name in brackets such as `[heap]`, or nothing.
     pub name: &'a [u8],
 }
 
@@ -72,7 +72,7 @@ pub fn each(mut visit: impl FnMut(Mapping<'_>) -> bool) {
     unsafe { sys!(libc::SYS_close, file) };
 }
 
-/// What `describe` says of the mapping that holds an address.
+/// Applies `describe` to the mapping that contains an address. `None` if the address is not mapped.
 pub fn at<T>(address: u64, describe: impl Fn(Mapping<'_>) -> T) -> Option<T> {
     let mut found = None;
     each(|mapping| {
@@ -82,7 +82,7 @@ pub fn at<T>(address: u64, describe: impl Fn(Mapping<'_>) -> T) -> Option<T> {
     found
 }
 
-/// A question about one mapping, as the kernel takes it (`struct procmap_query`).
+/// The argument of the `PROCMAP_QUERY` ioctl, which asks the kernel about one mapping (`struct procmap_query`).
 #[repr(C)]
 #[derive(Default)]
 struct Query {
@@ -100,8 +100,8 @@ struct Query {
 /// `PROCMAP_QUERY`: `_IOWR('f', 17, struct procmap_query)`.
 pub const QUERY: u64 = 3 << 30 | (size_of::<Query>() as u64) << 16 | 0x66 << 8 | 17;
 
-/// The mapping that holds an address, if the kernel answers such questions (Linux 6.11). Reading the whole table costs more than
-/// starting a thread.
+/// The range of the mapping that contains an address, if the kernel supports `PROCMAP_QUERY` (Linux 6.11). This avoids reading all of
+/// `/proc/self/maps`, which costs more than starting a thread.
 pub fn asked(address: u64) -> Option<Range<u64>> {
     let mut query = Query {
         size: size_of::<Query>() as u64,

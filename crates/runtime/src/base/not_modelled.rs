@@ -7,7 +7,7 @@ use deadheat_wire::record::{Notice, Record};
 
 static NOT_MODELLED: Held<Vec<(&'static str, u64)>> = Held::new(Vec::new());
 
-/// Counts a call that is let through without a model.
+/// Counts a call that is executed although the scheduler does not model it.
 pub fn not_modelled(call: &'static str) {
     let calls = &mut *NOT_MODELLED.borrow_mut();
     match calls.iter_mut().find(|c| c.0 == call) {
@@ -16,7 +16,7 @@ pub fn not_modelled(call: &'static str) {
     }
 }
 
-/// Records what was let through.
+/// Writes a notice for each unmodelled function that was called, with its number of calls.
 pub fn notices() {
     for (call, count) in core::mem::take(&mut *NOT_MODELLED.borrow_mut()) {
         crate::base::report::write(&Record::Notice(Notice::NotModelled {

@@ -4,13 +4,13 @@ use crate::base::held::Shared;
 use core::cell::Cell;
 use core::mem::MaybeUninit;
 
-/// The characters of a `str`.
+/// The character data of a Python `str`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub struct Text {
     pub data: *const u8,
     pub len: u32,
-    /// The bytes of each character.
+    /// The number of bytes per character.
     pub width: u32,
 }
 
@@ -18,21 +18,21 @@ pub struct Text {
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub struct PythonFrame {
-    /// An address in the C frame of the evaluation loop that runs it.
+    /// An address in the C stack frame of the evaluation loop that runs this Python frame.
     pub anchor: u64,
     pub function: Text,
     pub file: Text,
     pub line: u32,
 }
 
-/// What the launcher passes to the runtime.
+/// The description of the Python interpreter that deadheat's Python launcher passes to the runtime.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub struct Interpreter {
-    /// The start and the length of the code of `libpython`, and of the launcher.
+    /// The start and the length of the code of `libpython`. The field `launcher` has the same for the launcher.
     pub code: [u64; 2],
     pub launcher: [u64; 2],
-    /// The GIL's flag, and the mutex and the condition variable that protect it. All are 0 until it exists.
+    /// The address of the GIL's flag. The next fields locate its mutex and condition variable. All three are 0 until the GIL exists.
     pub gil: u64,
     pub gil_mutex: u64,
     pub gil_condition: u64,
@@ -40,7 +40,7 @@ pub struct Interpreter {
     pub frames: Option<unsafe extern "C" fn(low: u64, high: u64, frames: *mut PythonFrame, capacity: u32) -> u32>,
 }
 
-/// All zeroes in any other program.
+/// The Python interpreter of this process. All fields are zero if the program is not Python.
 pub static INTERPRETER: Shared<Cell<Interpreter>> = Shared::cell(Interpreter {
     code: [0; 2],
     launcher: [0; 2],
@@ -63,7 +63,7 @@ pub fn is_interpreter(pc: u64) -> bool {
     pc.wrapping_sub(start) < len
 }
 
-/// Whether it is there or in the launcher.
+/// Whether this code address is in `libpython` or in deadheat's Python launcher.
 pub fn is_internal(pc: u64) -> bool {
     let [start, len] = INTERPRETER.get().launcher;
     is_interpreter(pc) || pc.wrapping_sub(start) < len

@@ -1,4 +1,4 @@
-//! The plan of this run.
+//! The plan of this run: the tool's instructions on what to check and how to schedule threads.
 
 use crate::base::bytes::c_string;
 use crate::base::held::Shared;
@@ -11,15 +11,15 @@ use libc::c_char;
 /// Exit status when the runtime cannot do its job.
 pub const REFUSED: i32 = 70;
 
-/// Set at the start, and again in a forked run.
+/// The tool's instructions for this run. They are set at start-up, and again in a forked run.
 pub static PLAN: Shared<Cell<Option<&'static Plan>>> = Shared::cell(None);
 
-/// What the run watches; `None` in a plain run.
+/// What this run checks; `None` in a native run.
 pub fn mode() -> Option<&'static Mode> {
     PLAN.get().map(|p| &p.mode)
 }
 
-/// The plan; `None` in a plain run.
+/// The tool's instructions for this run; `None` in a native run.
 pub fn plan() -> Option<&'static Plan> {
     PLAN.get()
 }
@@ -32,12 +32,12 @@ pub fn in_start_up() -> bool {
     IN_START_UP.load(Relaxed)
 }
 
-/// Ends the start-up. Returns whether it was still running.
+/// Marks the end of the program's single-threaded start-up. Returns false if it had already ended.
 pub fn leave_start_up() -> bool {
     IN_START_UP.swap(false, Relaxed)
 }
 
-/// Value of an environment variable with its NUL.
+/// The value of an environment variable, including its terminating NUL.
 ///
 /// # Safety
 /// `environment` is an environment.
@@ -55,10 +55,10 @@ pub unsafe fn variable(mut environment: *const *const c_char, name: &str) -> Opt
     None
 }
 
-/// Whether a process that begins with this environment is controlled.
+/// Whether a process that starts with this environment runs under deadheat's control.
 ///
 /// # Safety
-/// It is an environment.
+/// `environment` is a null-terminated array of C strings.
 pub unsafe fn is_controlled(environment: *const *const c_char) -> bool {
     // SAFETY: the caller's.
     unsafe { variable(environment, plan::PLAN_VARIABLE) }.is_some()

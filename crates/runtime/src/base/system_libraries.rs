@@ -1,7 +1,7 @@
-//! Which uninstrumented libraries are known not to synchronise threads unseen.
+//! Lists the uninstrumented libraries that are known not to synchronise threads without the runtime's knowledge.
 //!
-//! Beside any other library, the lack of a happens-before edge proves nothing. `cargo xtask symbols` lists what must be
-//! classified before a newer version is added here.
+//! If any other uninstrumented library is loaded, the lack of a happens-before edge proves nothing. `cargo xtask symbols` lists what must
+//! be classified before a newer version is added here.
 
 use crate::base::held::Shared;
 use crate::base::images::{self, Image};
@@ -9,8 +9,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-/// The start of a file's name, and of a symbol version that the file defines. A project may have a `libutil.so` of its
-/// own, but that has no such version. libc++ is missing, since its locked instructions must be rewritten.
+/// The known system libraries, each as prefixes of its file name and of a symbol version that it defines. A project's own `libutil.so` has
+/// no such version, and so does not match. libc++ is not listed, since its locked instructions must be rewritten.
 const KNOWN: [(&str, &str); 12] = [
     ("libc.so", "GLIBC_2."),
     ("libm.so", "GLIBC_2."),
@@ -26,10 +26,10 @@ const KNOWN: [(&str, &str); 12] = [
     ("linux-vdso.so", "LINUX_2."),
 ];
 
-/// The last versions that were checked: glibc 2.43 and the libstdc++ of GCC 16.
+/// The newest symbol versions that were checked for hidden synchronisation: glibc 2.43 and the libstdc++ of GCC 16.
 const LAST_CHECKED: [(&str, u32); 3] = [("GLIBC_2.", 43), ("GLIBCXX_3.4.", 36), ("CXXABI_1.3.", 17)];
 
-/// Functions of those versions that can order threads and have no model.
+/// Functions of the checked glibc versions that can order threads, but that the runtime does not model.
 const UNMODELLED: [&str; 3] = ["openat2", "pidfd_spawn", "pidfd_spawnp"];
 
 /// Libraries without symbol versions, known by their names in the system's directories.
@@ -41,7 +41,7 @@ const KNOWN_IN_SYSTEM: [&str; 6] = [
     "libmimalloc.so",
     "libtcmalloc_minimal.so",
 ];
-/// Libraries that the runtime models in another way, or whose code runs inside its own functions.
+/// Libraries whose code is never rewritten, because the runtime models them in another way or they run inside its own functions.
 const NEVER_REWRITTEN: [&str; 6] = [
     "libomp.so",
     "libpython",
@@ -52,7 +52,7 @@ const NEVER_REWRITTEN: [&str; 6] = [
 ];
 const SYSTEM: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
 
-/// The starts of the names of `libomp`'s functions, without `__kmpc_`, whose synchronisation its tool interface reports.
+/// The name prefixes, after `__kmpc_`, of the `libomp` functions whose synchronisation its tool interface reports.
 const REPORTED_BY_OPENMP: [&str; 25] = [
     "barrier",
     "copyprivate",
@@ -80,7 +80,7 @@ const REPORTED_BY_OPENMP: [&str; 25] = [
     "taskgroup",
     "taskloop",
 ];
-/// Functions of its public interface that order threads or recycle memory without a report.
+/// Public functions of `libomp` that order threads or recycle memory without reporting it through its tool interface.
 const UNREPORTED_BY_OPENMP: [&str; 6] = [
     "omp_fulfill_event",
     "omp_free",
@@ -90,7 +90,7 @@ const UNREPORTED_BY_OPENMP: [&str; 6] = [
     "kmp_free",
 ];
 
-/// The addresses of `libomp`, once it is loaded.
+/// The start and end addresses of `libomp`, once it is loaded.
 static OPENMP: Shared<Cell<(u64, u64)>> = Shared::cell((0, 0));
 
 /// Whether this code address is in `libomp`.
@@ -107,7 +107,7 @@ fn is_unreported_by_openmp(import: &&str) -> bool {
     }
 }
 
-/// The paths of the uninstrumented libraries that may synchronise unseen.
+/// The paths of the uninstrumented libraries that may synchronise threads without the runtime's knowledge.
 pub fn opaque(images: &[Image]) -> Vec<String> {
     let imports = |image: &Image, names: &[&str]| names.iter().any(|name| image.imports.contains(name));
     let calls_unmodelled = images.iter().any(|image| imports(image, &UNMODELLED));
@@ -128,7 +128,7 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
     opaque.map(|image| image.name.clone()).collect()
 }
 
-/// Whether it is the executable, or a library that deadheat has built.
+/// Whether a loaded file is the executable or an instrumented library.
 pub fn is_instrumented(image: &Image) -> bool {
     image.name.is_empty()
         || ["dh_register_module", "__tsan_init"]
@@ -136,20 +136,20 @@ pub fn is_instrumented(image: &Image) -> bool {
             .any(|name| image.imports.contains(name))
 }
 
-/// Whether it is an uninstrumented library for which the runtime has no model.
+/// Whether a loaded file is an uninstrumented library for which the runtime has no model.
 pub fn is_prebuilt(image: &Image) -> bool {
     let is_left_alone = NEVER_REWRITTEN.iter().any(|name| file_name(image).starts_with(name));
     !is_instrumented(image) && !has_known_version(image) && !is_known(image) && !is_left_alone
 }
 
-/// Whether it is a standard library. Most calls of one only work on their arguments.
+/// Whether a loaded file is libc++ or Rust's standard library. Most calls into those only work on their arguments.
 pub fn is_language_runtime(image: &Image) -> bool {
     ["libc++.so", "libstd-"]
         .iter()
         .any(|name| file_name(image).starts_with(name))
 }
 
-/// Whether it is libc++. The runtime intercepts its functions that synchronise without a locked instruction.
+/// Whether a loaded file is libc++. The runtime intercepts those of its functions that synchronise without a locked instruction.
 pub fn is_libcxx(image: &Image) -> bool {
     file_name(image).starts_with("libc++.so")
 }

@@ -1,4 +1,4 @@
-//! Counts the work of a run ([`Work`]).
+//! Counts the costly operations of a run, such as allocations, slow checks and I/O calls ([`Work`]).
 
 use crate::base::held::Shared;
 use core::cell::Cell;
@@ -28,55 +28,55 @@ static HAS_BOUND_SOCKET: Shared<Cell<bool>> = Shared::cell(false);
 
 static ATOMIC_VARIABLES: Shared<Cell<u64>> = Shared::cell(0);
 
-/// The most atomic variables that had a state of their own at once, as of the last heartbeat.
+/// The peak number of atomic variables with their own detector state, as of the last heartbeat.
 pub fn atomic_variables() -> u64 {
     ATOMIC_VARIABLES.get()
 }
 
-/// The detector has this many now.
+/// Stores the detector's current count of atomic variables.
 pub fn set_atomic_variables(count: u64) {
     ATOMIC_VARIABLES.set(count);
 }
 
-/// The scheduling points so far that were passed in batches.
+/// The number of scheduling points so far that were accounted for in batches instead of one by one.
 pub fn repeated_steps() -> u64 {
     REPEATED_STEPS.get()
 }
 
-/// A batch of this many was passed.
+/// Counts a batch of this many scheduling points.
 #[inline(always)]
 pub fn batch(steps: u32) {
     REPEATED_STEPS.update(|count| count + u64::from(steps));
 }
 
-/// The program gives a socket an address.
+/// Notes that the program binds a socket to an address.
 pub fn bind_socket() {
     HAS_BOUND_SOCKET.set(true);
 }
 
-/// Whether the program has given a socket an address.
+/// Whether the program has bound a socket to an address.
 pub fn has_bound_socket() -> bool {
     HAS_BOUND_SOCKET.get()
 }
 
-/// The counts so far.
+/// The work counters of this run so far.
 pub fn total() -> Work {
     WORK.get()
 }
 
-/// The rare events so far, if there were any.
+/// The counters of rare events, such as connections and traps. `None` if all are zero.
 pub fn rare() -> Option<RareWork> {
     Some(RARE.get()).filter(|rare| *rare != RareWork::default())
 }
 
-/// A child process begins with no work of its own.
+/// Resets the work counters, so that a child process starts from zero.
 pub fn reset() {
     WORK.take();
     RARE.take();
     REPEATED_STEPS.take();
 }
 
-/// A block of this size was allocated.
+/// Counts the allocation of a block of this size.
 #[inline(always)]
 pub fn allocation(size: u64) {
     count(|work| {
@@ -85,19 +85,19 @@ pub fn allocation(size: u64) {
     });
 }
 
-/// An inline check missed.
+/// Counts an access whose inline race check missed and took the slow path.
 #[inline(always)]
 pub fn slow_check() {
     count(|work| work.slow_checks += 1);
 }
 
-/// A plain access of a watched statement entered the runtime.
+/// Counts a non-atomic access that entered the runtime because its statement is watched.
 #[inline(always)]
 pub fn watched_access() {
     count(|work| work.watched_accesses += 1);
 }
 
-/// A range of this length was checked. It has no inline check, and unoptimised code copies most of its values as short ranges.
+/// Counts the race check of a byte range as a slow check. Ranges have no inline check, and unoptimised code copies most values as ranges.
 #[inline(always)]
 pub fn range(bytes: u64) {
     count(|work| {
@@ -106,7 +106,7 @@ pub fn range(bytes: u64) {
     });
 }
 
-/// A descriptor was read or written. `read` is the result of a call that reads, and 0 for one that writes.
+/// Counts a read or write of a file descriptor. `read` is the result of a call that reads, and 0 for one that writes.
 pub fn transfer(read: isize) {
     count(|work| {
         work.transfers += 1;
@@ -114,7 +114,7 @@ pub fn transfer(read: isize) {
     });
 }
 
-/// The runtime has examined all descriptors, which costs about as much as this many transfers.
+/// Counts a scan of all file descriptors by the runtime, which costs about as much as 15 reads or writes.
 pub fn scan_of_descriptors() {
     count(|work| work.transfers += 15);
 }
@@ -127,7 +127,7 @@ pub fn count_rare(counter: impl FnOnce(&mut RareWork) -> &mut u64) {
     RARE.set(rare);
 }
 
-/// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.
+/// Counts bytes read from a stdio stream. Most such reads are served from its buffer, so they do not count as descriptor reads.
 pub fn stream_read(bytes: usize) {
     count(|work| work.read_bytes += bytes as u64);
 }

@@ -1,4 +1,4 @@
-//! What instrumented code calls around library code: the hashes of containers, and functions without bitcode.
+//! Hooks that the symbolic build calls around library code: for the hashes of containers, and for calls of uninstrumented functions.
 
 use super::nodes;
 use crate::base::bytes::c_string;
@@ -7,17 +7,17 @@ use alloc::vec::Vec;
 use deadheat_wire::trace::{self, note, source};
 use libc::c_char;
 
-/// Distinct hashes of one run that collide. A look-up among them is linear.
+/// The maximum number of distinct hashes per run that are forced to collide. A container's look-up among them is linear.
 const MAX_COLLIDING: usize = 256;
-/// Functions without bitcode that one run names, and bytes of each name.
+/// The maximum number of uninstrumented functions that one run names in its trace. `MAX_NAME` limits the bytes of each name.
 const MAX_NAMED: usize = 32;
 const MAX_NAME: usize = 300;
 
 static COLLIDING: Held<Vec<u64>> = Held::new(Vec::new());
-/// The address of each name, and the first word of its note.
+/// For each uninstrumented function named so far, the address of its name and of the trace word that counts its calls.
 static NAMED: Held<Vec<(*const c_char, *mut u32)>> = Held::new(Vec::new());
 
-/// The hash that a container is to use. It is the same for a key throughout the run.
+/// Replaces a container's hash by 0 so that keys collide, for the first `MAX_COLLIDING` hashes. A key keeps its result throughout the run.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_hash(hash: u64) -> u64 {
     let colliding = &mut *COLLIDING.borrow_mut();
@@ -31,7 +31,7 @@ extern "C" fn dh_sym_hash(hash: u64) -> u64 {
     }
 }
 
-/// After a call that got input: the callee has no instrumentation if the thread's slot still names it.
+/// Runs after a call with input-dependent arguments. If the thread's `slot` still names the callee, that is uninstrumented and is recorded.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_sym_called(slot: &mut usize, callee: usize, name: *const c_char) {
     if core::mem::take(slot) != callee || !nodes::on() {

@@ -1,4 +1,4 @@
-//! What a traced run does once it has a second thread: the accesses that another input may bring together, and the
+//! What a symbolically traced run records once it has a second thread: accesses that another input may make hit the same address, and
 //! branches that lead to code which has not run concurrently yet.
 //!
 //! Instrumented code calls the runtime only for tagged bytes, so an access at a concrete address is normally not seen. A run
@@ -12,21 +12,21 @@ use crate::base::sys::sys;
 use alloc::vec::Vec;
 use deadheat_wire::trace::{Access, note, source};
 
-/// A window reaches this far to both sides of its centre, which is a multiple of [`STEP`] away from its anchor.
+/// The bytes that a watched window extends to each side of its centre. The centre is a multiple of [`STEP`] away from its anchor address.
 const REACH: u64 = 72 << 10;
 const STEP: u64 = 16 << 10;
-/// Accesses of one run that are noted: at symbolic addresses, and at concrete ones.
+/// The maximum number of accesses that one run records: at symbolic addresses, and at concrete ones.
 const MAX_NOTED: [usize; 2] = [64, 512];
-/// Accesses to watched bytes after which each further one ends the watch on its bytes.
+/// After this many accesses to watched bytes, each further access ends the watch on the bytes that it touches.
 const MAX_SEEN: u32 = 20_000;
-/// Bits of a window's name that hold the distance from its anchor.
+/// The number of low bits in a window's encoding that hold its distance from the anchor address.
 const DISTANCE_BITS: u32 = 56;
 
 struct Sharing {
-    /// An address in the executable, the heap, the main stack and the area of mappings.
+    /// The reference addresses that windows are relative to: one each in the executable, the heap, the main stack and the mapping area.
     anchors: [u64; 4],
     has_threads: bool,
-    /// Statements and threads, in the order of [`MAX_NOTED`].
+    /// The statement and thread of each recorded access: first those at symbolic addresses, then those at concrete ones.
     noted: [Vec<(u64, u16)>; 2],
     windows: Vec<u64>,
     seen: u32,
@@ -40,7 +40,7 @@ static SHARING: Held<Sharing> = Held::new(Sharing {
     seen: 0,
 });
 
-/// At start, in the main thread.
+/// Determines the anchor addresses that watched windows are relative to. Called at start-up, in the main thread.
 pub(super) fn start() {
     let local = 0u8;
     // SAFETY: asks for the end of the heap.
@@ -49,7 +49,7 @@ pub(super) fn start() {
     SHARING.borrow_mut().anchors = [&raw const SHARING as u64, heap, &raw const local as u64, mappings];
 }
 
-/// Before a thread is created.
+/// Called before a thread is created. The first call starts to watch the memory windows that the plan names.
 pub fn thread_starts() {
     let sharing = &mut *SHARING.borrow_mut();
     if !on() || core::mem::replace(&mut sharing.has_threads, true) {
@@ -76,7 +76,7 @@ pub(super) fn has_threads() -> bool {
     SHARING.borrow().has_threads
 }
 
-/// Notes a thread's first access by a statement. `node` is the expression of the address, or 0.
+/// Records a thread's first access by a statement. `node` is the symbolic expression of the address, or 0 if the address is concrete.
 pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes: bool, is_look_up: bool) {
     let sharing = &mut *SHARING.borrow_mut();
     let (class, thread) = (usize::from(node == 0), nodes::thread());
@@ -106,7 +106,7 @@ pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes
     }
 }
 
-/// An access at a concrete address, to bytes that have tags.
+/// Handles an access at a concrete address to bytes with symbolic tags, and records it if the bytes are in a watched window.
 pub(super) fn accessed_tagged(site: u64, address: u64, width: u32, writes: bool) {
     if !memory::is_watched(address) {
         return;

@@ -13,14 +13,14 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, MisuseKind, ObjectKind, Operation, ThreadId};
 
-/// The kind of every annotated lock.
+/// The object kind under which every annotated lock is tracked.
 pub const KIND: ObjectKind = ObjectKind::RwLock;
 /// Flag of a lock that is initialised statically and never really destroyed (`sanitizer/tsan_interface.h`).
 const LINKER_INIT: u32 = 1;
 /// Flag of a lock that is known not to be static.
 const NOT_STATIC: u32 = 1 << 8;
 
-/// Who locks. A fiber may continue in another thread.
+/// The thread or fiber that performs a lock operation. A fiber may continue in another thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Actor {
     Thread(ThreadId),
@@ -36,7 +36,7 @@ struct Holder {
 #[derive(Default)]
 struct Lock {
     flags: u32,
-    /// The writer, and how often it has locked.
+    /// The holder of the write lock, and its recursion depth.
     owner: Option<(Actor, u32)>,
     holders: Vec<Holder>,
     is_reported: bool,
@@ -56,7 +56,7 @@ impl Lock {
     }
 }
 
-/// A thread with the place where it locked a lock that it holds.
+/// Describes `t` for a report, with the location where it acquired this lock. `None` if it does not hold the lock.
 fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
     let spot = t
         .locks
@@ -68,7 +68,7 @@ fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
     Some(Other { thread: t.id, at })
 }
 
-/// The program asserts that `t` holds no lock of any kind.
+/// Checks the program's assertion that `t` holds no lock of any kind, and reports a misuse otherwise.
 pub fn must_hold_none(t: &Thread) {
     use ObjectKind::{Mutex, RwLock, SpinLock};
     let held = t
@@ -83,7 +83,7 @@ pub fn must_hold_none(t: &Thread) {
     }
 }
 
-/// A lock's life begins.
+/// Notes that the program has created an annotated lock at this address.
 pub fn created(address: u64, flags: u32) {
     if flags & LINKER_INIT != 0 {
         return is_static(address);
@@ -92,12 +92,12 @@ pub fn created(address: u64, flags: u32) {
     LOCKS.borrow_mut().entry(address).or_default().flags = flags;
 }
 
-/// A lock is initialised statically, so it may be in use before its constructor runs.
+/// Marks an annotated lock as statically initialised, so that it may be in use before its constructor runs.
 pub fn is_static(address: u64) {
     LOCKS.borrow_mut().entry(address).or_default().flags |= LINKER_INIT;
 }
 
-/// `t` has locked it, `times` times at once.
+/// Notes that `t` has acquired the annotated lock at `address`, `times` times at once.
 pub fn locked(t: &Thread, actor: Actor, address: u64, mode: LockMode, flags: u32, times: u32) {
     let mut locks = LOCKS.borrow_mut();
     let lock = locks.entry(address).or_default();
@@ -121,7 +121,7 @@ pub fn locked(t: &Thread, actor: Actor, address: u64, mode: LockMode, flags: u32
     token::acquired(t, KIND, address, mode);
 }
 
-/// `t` is about to unlock it, once or, with `all`, as often as it has locked it. Returns how often that is.
+/// Notes that `t` is about to unlock an annotated lock: once, or with `all` at every recursion level. Returns the number of levels.
 pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool) -> u32 {
     let mut locks = LOCKS.borrow_mut();
     let lock = locks.entry(address).or_default();
@@ -150,7 +150,7 @@ pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool
     times
 }
 
-/// `t` destroys it.
+/// Notes that `t` destroys the annotated lock at `address`, and reports a misuse if it is write-locked.
 pub fn destroys(t: &Thread, address: u64, flags: u32) {
     let mut locks = LOCKS.borrow_mut();
     let lock = locks.entry(address).or_default();
@@ -165,7 +165,7 @@ pub fn destroys(t: &Thread, address: u64, flags: u32) {
     end(address);
 }
 
-/// Whoever held the lock does not hold a new one at its address.
+/// Forgets an annotated lock and releases it for its holders, so that they do not seem to hold a new lock at the same address.
 fn end(address: u64) {
     let holders = LOCKS.borrow_mut().remove(&address).unwrap_or_default().holders;
     for holder in holders.iter().filter_map(|holder| table::thread(holder.thread)) {
@@ -174,7 +174,7 @@ fn end(address: u64) {
     observe::destroyed(address, 1);
 }
 
-/// The memory belongs to other objects from now on.
+/// Forgets the annotated locks in a memory range that is being reused for other objects.
 #[inline(always)]
 pub fn forget(start: u64, len: u64) {
     let locks = &mut *LOCKS.borrow_mut();

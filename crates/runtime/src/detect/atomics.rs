@@ -1,4 +1,4 @@
-//! What atomic operations and fences mean to the detector.
+//! Passes atomic operations and fences to the happens-before detector.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
@@ -11,7 +11,7 @@ use deadheat_detect::{AtomicEvent, AtomicKind};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use hashbrown::HashSet;
 
-/// A stand-alone fence.
+/// Handles a stand-alone fence that the program executes.
 pub fn fence(t: ThreadId, order: MemoryOrder) {
     // With volatile accesses it takes the place of an atomic operation, so it takes as long. A compiler barrier takes no time.
     if order != MemoryOrder::Relaxed {
@@ -21,14 +21,14 @@ pub fn fence(t: ThreadId, order: MemoryOrder) {
     unlisted_fence(t, weak::fence(t, order));
 }
 
-/// A fence that is no statement of the program.
+/// Applies a fence to the thread's clocks only. Used directly for fences that are not statements of the program.
 pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
     change_clocks(t, |clocks| {
         clocks.fence(t, order);
     });
 }
 
-/// A compare-exchange is about to be made in a run with stale reads. `newest` is the value in memory.
+/// Prepares a compare-exchange in a run that simulates stale reads. `newest` is the value in memory.
 pub fn before_exchange(t: ThreadId, site: &Site, address: u64, len: u64, newest: u64) {
     unseen::before_access(t);
     if let Some(mut clocks) = clocks() {
@@ -56,8 +56,8 @@ fn event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> Ato
     }
 }
 
-/// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
-/// that it finds.
+/// Passes an atomic operation to the detector just before it executes, or just after for a compare-exchange. `before` is the value that the
+/// operation finds in memory.
 #[inline(always)]
 pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
     let is_usual = site.flags & deadheat_wire::object::FLAG_ASSEMBLY == 0 && !weak::is_on() && !unseen::is_inside();
@@ -117,7 +117,7 @@ fn write_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64) {
     );
 }
 
-/// What remains of [`in_any_run`] in most first runs.
+/// The fast path of [`in_any_run`] for the usual atomic operation in the first detection run, which looks for suspicious memory granules.
 #[inline(always)]
 fn in_first_run(t: ThreadId, event: &AtomicEvent, site: u32) {
     let Some(clocks) = &mut clocks() else { return };
@@ -193,7 +193,7 @@ pub fn library_store(t: ThreadId, address: u64, size: u32) {
     });
 }
 
-/// A prebuilt library makes this operation. It orders threads, but is no access that could race.
+/// Applies an atomic operation of an uninstrumented library to the clocks. It orders threads, but is not checked for races.
 pub fn by_library(t: ThreadId, event: AtomicEvent) {
     change_clocks(t, |clocks| match OBSERVER.purpose.get() {
         Purpose::Functions => clocks.atomic_waited(t, event, false),
@@ -225,7 +225,7 @@ fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
     });
 }
 
-/// The thread makes a futex call, which is a full fence.
+/// Treats the thread's futex call as a full fence, in runs that simulate weak memory.
 pub fn full_fence(thread: ThreadId) {
     if weak::is_on() {
         crate::systematic::fence(thread, MemoryOrder::SequentiallyConsistent, None);
@@ -236,10 +236,10 @@ pub fn full_fence(thread: ThreadId) {
     }
 }
 
-/// The 8-byte granules that assembly has accessed.
+/// The 8-byte memory granules that inline assembly has accessed, as addresses divided by 8.
 pub static GRANULES: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
-/// Assembly accesses these bytes.
+/// Notes that inline assembly accesses these bytes.
 pub fn by_assembly(address: u64, len: u64) {
     GRANULES.borrow_mut().extend(address / 8..(address + len).div_ceil(8));
 }

@@ -1,4 +1,5 @@
-//! Run 2: the unsynchronised write and read through which the second thread of a pair has learned of the first access.
+//! Finds the *channel* of a racing pair in the second detection run: the unsynchronised write and read through which the second thread
+//! learned of the first access.
 
 use crate::base::held::Held;
 use crate::base::report;
@@ -10,17 +11,17 @@ use deadheat_wire::record::{Channel, Record};
 
 static CHANNELS: Held<Option<Channels>> = Held::new(None);
 
-/// Switches this on.
+/// Starts to track the unsynchronised writes and reads through which threads communicate.
 pub fn start() {
     *CHANNELS.borrow_mut() = Some(Channels::default());
 }
 
-/// A number that grows with each write.
+/// A logical time that grows with each tracked write.
 pub fn time() -> u64 {
     CHANNELS.borrow().as_ref().map_or(0, Channels::time)
 }
 
-/// The running thread makes an access, which has an ordering if it is atomic.
+/// Notes an access of the running thread. `order` is its memory ordering if it is atomic.
 pub fn access(end: End, reads: bool, writes: bool, order: Option<MemoryOrder>, stack: impl Fn() -> u32 + Copy) {
     let (Some(channels), Some(clocks)) = (&mut *CHANNELS.borrow_mut(), clocks::clocks()) else {
         return;
@@ -33,7 +34,8 @@ pub fn access(end: End, reads: bool, writes: bool, order: Option<MemoryOrder>, s
     }
 }
 
-/// Records the channel of a pair whose first access was made at `time`, if it has one. `site` decodes the detector's numbers.
+/// Records the unsynchronised write and read, if any, through which a pair's second thread learned of the first access, made at `time`.
+/// `site` decodes the detector's site numbers.
 pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteId) {
     let Some(channels) = &*CHANNELS.borrow() else { return };
     let (first, second) = (pair.first.site, pair.second.site);

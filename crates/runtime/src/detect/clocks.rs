@@ -12,7 +12,7 @@ use deadheat_model::{LockMode, ObjectKind, ThreadId};
 use deadheat_wire::record;
 use deadheat_wire::record::Held as HeldLock;
 
-/// What this run is for.
+/// The analysis that this run performs, which decides how its happens-before clocks are used.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     Schedule,
@@ -22,16 +22,16 @@ pub enum Purpose {
     Functions,
 }
 
-/// Slots of the cache of lock numbers.
+/// The number of slots in the cache from lock addresses to the detector's lock IDs.
 const CACHE: usize = 1024;
 
 pub struct Observer {
     pub purpose: Cell<Purpose>,
     pub clocks: Held<Option<HappensBefore>>,
-    /// Lock numbers by (kind, address).
+    /// A cache of the detector's lock IDs, by kind and address.
     pub cache: Held<[(ObjectKind, u64, LockId); CACHE]>,
     pub running: Cell<ThreadId>,
-    /// Unordered pairs of target accesses are looked for.
+    /// Whether the run tries to prove a race by finding two target accesses that happens-before leaves unordered.
     pub unordered: Cell<bool>,
 }
 
@@ -43,7 +43,7 @@ pub static OBSERVER: Shared<Observer> = Shared(Observer {
     unordered: Cell::new(false),
 });
 
-/// The clocks, if this run keeps any.
+/// The happens-before clocks, if this run keeps any.
 #[inline(always)]
 pub fn clocks() -> Option<RefMut<'static, HappensBefore>> {
     OBSERVER.clocks.some_mut()
@@ -64,22 +64,22 @@ pub fn lock_id(clocks: &mut HappensBefore, kind: ObjectKind, addr: u64) -> LockI
     id
 }
 
-/// Whether pairs are looked for that nothing orders.
+/// Whether this run tries to prove a race by finding two accesses that happens-before leaves unordered.
 pub fn looks_for_unordered() -> bool {
     OBSERVER.unordered.get()
 }
 
-/// The detector's number of the mutex at an address.
+/// The detector's ID for the mutex at an address.
 pub fn mutex(addr: u64) -> LockId {
     clocks().map_or(LockId(0), |mut clocks| lock_id(&mut clocks, ObjectKind::Mutex, addr))
 }
 
-/// Whether the clocks follow the order that locks make.
+/// Whether the clocks include the happens-before edges from an unlock to the next lock.
 pub fn has_lock_edges() -> bool {
     clocks().is_some_and(|clocks| clocks.keeps_full())
 }
 
-/// `t` takes this free lock, which it does not hold, and gives it back.
+/// Updates the clocks for `t` acquiring a free lock that it does not hold and releasing it at once.
 #[inline(always)]
 pub fn passed_through(t: ThreadId, lock: LockId) {
     // Without lock edges a pair leaves things as they were.
@@ -88,7 +88,7 @@ pub fn passed_through(t: ThreadId, lock: LockId) {
     }
 }
 
-/// What [`acquired`] and [`released`] tell the clocks, the running context apart.
+/// Updates the clocks for `t` acquiring a lock. Unlike [`acquired`], it does not update the context that access checks compare with.
 pub fn took(t: ThreadId, kind: ObjectKind, addr: u64) {
     if let Some(clocks) = &mut clocks() {
         let lock = lock_id(clocks, kind, addr);
@@ -96,7 +96,7 @@ pub fn took(t: ThreadId, kind: ObjectKind, addr: u64) {
     }
 }
 
-/// See [`took`].
+/// Updates the clocks for `t` releasing a lock. Unlike [`released`], it does not update the context that access checks compare with.
 pub fn gave(t: ThreadId, kind: ObjectKind, addr: u64) {
     if let Some(clocks) = &mut clocks() {
         let lock = lock_id(clocks, kind, addr);
@@ -121,7 +121,7 @@ pub fn held(t: ThreadId) -> Vec<record::Held> {
         .collect()
 }
 
-/// The locks that a report may say a thread holds.
+/// The locks that a report may say a thread holds. Atomic words that count as locks on weak evidence are omitted.
 pub fn held_for_report(t: ThreadId) -> Vec<record::Held> {
     let mut held = held(t);
     if let Some(clocks) = &mut clocks() {
@@ -152,12 +152,12 @@ pub fn locks(lockset: Lockset) -> Vec<HeldLock> {
         .collect()
 }
 
-/// Whether the plan asks for weak behaviour.
+/// Whether this run's plan asks for weak-memory behaviour, such as stale reads.
 pub fn plans_stale_reads() -> bool {
     settings::plan().is_some_and(|plan| plan.extension.weak.is_some())
 }
 
-/// Gives the running thread its back edges; those used are of the thread that ran.
+/// Resets the budget of loop back edges until the next call into the runtime, and charges the used ones to the thread that ran.
 pub fn refill() {
     let observer = &*OBSERVER;
     let used = site::set_budget(scheduler().back_edges.get());

@@ -14,7 +14,7 @@ use deadheat_model::{ObjectKind, Operation, ThreadId};
 use deadheat_wire::details::SynchronisingCall;
 use deadheat_wire::record::Record;
 
-/// The number of a stack, and whether it is that of an atomic operation.
+/// A locking or atomic call: the ID of its call stack, and whether it is an atomic operation.
 type Call = (u32, bool);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,32 +25,32 @@ enum Met {
 }
 
 struct Object {
-    /// The last thread to use it, and how many threads had been created then.
+    /// The last thread to use the object, and the number of threads that had been created by then.
     last: (ThreadId, u32),
     is_shared: bool,
     is_written: bool,
-    /// The calls that have used it and do not count as contended yet.
+    /// The calls that have used the object and do not count as contended yet.
     calls: BTreeSet<Call>,
 }
 
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 static OBJECTS: Held<BTreeMap<u64, Object>> = Held::new(BTreeMap::new());
-/// The most that each call has met.
+/// The highest level of concurrency that each call has seen: none, other live threads, or contention.
 static CALLS: Held<BTreeMap<Call, Met>> = Held::new(BTreeMap::new());
 
-/// Contention is recorded from now on.
+/// Starts to record contention.
 pub fn start() {
     IS_ON.set(true);
     sharing::start();
     crate::sched::state::scheduler().watch_every_point();
 }
 
-/// Whether it is.
+/// Whether this run records contention.
 pub fn is_on() -> bool {
     IS_ON.get()
 }
 
-/// A thread comes to an operation.
+/// Notes the operation that a thread is about to perform, if this run records contention.
 #[inline(always)]
 pub fn arrives(t: &Thread, next: &Operation) {
     if IS_ON.get() {
@@ -96,7 +96,7 @@ fn note(t: &Thread, next: &Operation) {
     }
 }
 
-/// The objects in this memory are gone.
+/// Forgets the objects in a memory range, because their lifetime has ended.
 #[inline]
 pub fn forget(start: u64, len: u64) {
     if IS_ON.get() {
@@ -106,7 +106,7 @@ pub fn forget(start: u64, len: u64) {
     }
 }
 
-/// The run ends.
+/// Writes the contention and sharing records at the end of the run.
 pub fn finish() {
     if IS_ON.get() {
         let calls = core::mem::take(&mut *CALLS.borrow_mut()).into_iter();

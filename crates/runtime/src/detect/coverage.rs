@@ -1,10 +1,10 @@
 //! Refuses detection where the program's globals, heap or stacks have no shadow memory.
 //!
-//! Other mappings without a shadow only make a hunt incomplete ([`crate::detect::outside`]).
+//! Other mappings without shadow memory only make the search incomplete ([`crate::detect::outside`]).
 
 use crate::detect::shadow;
 
-/// Ends the run unless `address` has a shadow. `what` names the memory.
+/// Ends the run with an error unless `address` has shadow memory. `what` names the memory in the message.
 #[inline]
 pub fn require(address: u64, what: &str) {
     if shadow::covered(address, 1).is_empty() {

@@ -14,7 +14,7 @@ use deadheat_wire::record::EndKind;
 use deadheat_wire::record::Stack;
 use libc::{c_int, siginfo_t};
 
-/// Handlers for crashes, the handler that runs last at `exit`.
+/// Installs the signal handlers for crashes, and the handler that runs last at `exit`.
 pub fn start() {
     for signal in CRASHES {
         restore(signal);
@@ -46,8 +46,8 @@ pub fn is_ours(handler: usize) -> bool {
     handler == crashed as *const () as usize
 }
 
-/// The runtime reads the operand of an atomic operation before the program does, so it takes the fault. The unwinder cannot leave the
-/// entry routine of a site, and goes on from the site's own frame.
+/// The call stack of a crash. The runtime reads an atomic operand before the program does, so the fault may be in the runtime. The unwinder
+/// cannot get past the entry routine of an instrumented site, so unwinding then restarts from the site's own frame.
 fn stack_of_crash(frame: Frame, thread: ThreadId, bounds: (u64, u64)) -> Stack {
     let (mut addresses, mut entry) = (Stack::new(), None);
     stack::frames(frame, true, bounds, stack::DEPTH, |frame| {
@@ -64,7 +64,7 @@ fn stack_of_crash(frame: Frame, thread: ThreadId, bounds: (u64, u64)) -> Stack {
     addresses
 }
 
-/// A call through a bad pointer faults before its target has a frame. The return address is then on top of the stack.
+/// The stack of a call through a bad pointer. It faults before its target has a frame, so the return address is on top of the stack.
 fn stack_of_bad_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
     if !(bounds.0..bounds.1.saturating_sub(7)).contains(&frame.stack) {
         return None;
@@ -83,7 +83,7 @@ fn stack_of_bad_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
     )
 }
 
-/// Records a crash, then lets it happen.
+/// The signal handler that records a crash and then lets the signal kill the process.
 pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *mut libc::ucontext_t) {
     if signal == libc::SIGSEGV && crate::detect::outside::let_through(context) {
         return;
@@ -122,10 +122,10 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
     die(signal)
 }
 
-/// Runs a handler of the program's, which need not return.
+/// Runs one of the program's own signal handlers, which need not return.
 ///
 /// # Safety
-/// The handler's address, and the kernel's arguments.
+/// `handler` is the address of a signal handler, and the other arguments are those that the kernel passed.
 pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context: *mut c_void) {
     // SAFETY: as demanded; a handler that takes only the signal does not look at the rest.
     unsafe {

@@ -12,18 +12,18 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_model::{MisuseKind, ObjectKind, Operation};
 
-/// Most threads whose stacks are looked at.
+/// The maximum number of threads whose stacks are searched.
 const THREADS: usize = 64;
 /// Bytes below the stack pointer that a function without calls may use.
 const RED_ZONE: u64 = 128;
 
-/// The program runs fibers, whose stacks may lie anywhere in a thread's.
+/// Whether the program may run fibers, whose stacks may lie anywhere within a thread's stack.
 static HAS_FIBERS: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The number of threads that had been created, and the lowest address of the stacks that were live then.
+/// A cache of the lowest address of any live stack (second), valid while the number of created threads (first) is unchanged.
 static LOWEST: Shared<Cell<(u32, u64)>> = Shared::cell((0, 0));
 
-/// The program imports these names.
+/// Checks the program's imported symbols for functions that create fibers.
 pub fn note_imports(imports: &[&str]) {
     HAS_FIBERS.update(|old| {
         old | imports
@@ -32,7 +32,7 @@ pub fn note_imports(imports: &[&str]) {
     });
 }
 
-/// `t` is about to use the object, or waits for it.
+/// Reports a misuse and ends the run if the object that `t` uses or waits for lies in a returned stack frame of another thread.
 #[inline(always)]
 pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
     use ObjectKind::{Condition, Mutex, RwLock, Semaphore, SpinLock};
@@ -74,7 +74,7 @@ fn search_stacks(address: u64) -> Option<&'static Thread> {
         .find(|t| (t.stack.get().0..t.stack.get().1).contains(&address))
 }
 
-/// The same for the lock that `t` waits for. Other objects may end their lives once they have woken it.
+/// Checks that the lock that `t` waits for is not in a returned stack frame. Other objects may legally die once they have woken `t`.
 #[inline]
 pub fn check_wait(t: &Thread, wait: Wait) {
     if matches!(wait, Wait::Lock(..) | Wait::ReadLock(_) | Wait::WriteLock(_)) {

@@ -1,4 +1,4 @@
-//! Run 1: notices when a heap block is freed twice.
+//! Notices in the first detection run when a heap block is freed twice.
 //!
 //! Detection keeps no freed blocks, and the C library only notices a second free by the same thread. Happens-before may
 //! order the two frees, so they need not be a race either. The tool repeats such a schedule in a run that keeps freed
@@ -14,13 +14,13 @@ use hashbrown::HashSet;
 static FREED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 static REPORTED: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The program got this block.
+/// Notes that this heap block was allocated, so that it may be freed again.
 #[inline]
 pub fn allocated(block: u64) {
     FREED.borrow_mut().remove(&block);
 }
 
-/// The program frees this block.
+/// Notes that the program frees this heap block, and records the run's first double free.
 #[inline]
 pub fn freed(block: u64) {
     if !FREED.borrow_mut().insert(block) && !REPORTED.replace(true) {

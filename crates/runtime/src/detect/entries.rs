@@ -1,4 +1,4 @@
-//! The functions that detecting bodies call when a check misses.
+//! The entry points that *detecting bodies*, the copies of functions with inline race checks, call when a check cannot be finished inline.
 
 use crate::base::frames::{Frame, frame};
 use crate::detect::check::{Use, purpose};
@@ -8,7 +8,7 @@ use crate::memory::heap;
 use crate::sched::running;
 use crate::thread::table;
 
-/// A check that found another context in the cell: `kind` is twice the size plus one for writes.
+/// The slow path of an inline race check that found another context in the shadow cell. `kind` is twice the size, plus one for writes.
 pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
     let (len, write) = (u64::from(kind >> 1), kind & 1 != 0);
     crate::base::work::slow_check();
@@ -19,8 +19,8 @@ pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
     }
 }
 
-/// The detecting body's frame behind the thunk that called the function this is inlined into: the thunk's frame
-/// holds the return address.
+/// The frame of the instrumented function that entered the runtime through a thunk; the thunk's frame holds the return address. Must be
+/// inlined into the function that the thunk calls.
 #[inline(always)]
 fn detecting_frame(frame: u64) -> Frame {
     let thunk = crate::memory::stack::callers_frame();
@@ -32,7 +32,7 @@ fn detecting_frame(frame: u64) -> Frame {
     }
 }
 
-/// A loop of a detecting body went round often without a scheduling point.
+/// Called when a loop in instrumented code has iterated many times without a scheduling point.
 pub unsafe extern "C" fn back_edge(_desc: u64, _: u64, _: u32, frame: u64) {
     if running::running() {
         table::note_frame(detecting_frame(frame));
@@ -40,7 +40,7 @@ pub unsafe extern "C" fn back_edge(_desc: u64, _: u64, _: u32, frame: u64) {
     }
 }
 
-/// A detecting body is about to read a range.
+/// Checks a byte range for races before instrumented code reads it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_range_r(address: u64, len: i64, desc: u64) {
     match own_purpose() {
@@ -50,7 +50,7 @@ unsafe extern "C" fn dh_range_r(address: u64, len: i64, desc: u64) {
     }
 }
 
-/// A detecting body is about to write a range.
+/// Checks a byte range for races before instrumented code writes it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_range_w(address: u64, len: i64, desc: u64) {
     match own_purpose() {
@@ -60,7 +60,7 @@ unsafe extern "C" fn dh_range_w(address: u64, len: i64, desc: u64) {
     }
 }
 
-/// A detecting body is about to read a C string, its end included.
+/// Checks a C string, including its terminating NUL, for races before instrumented code reads it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_cstring_r(address: u64, desc: u64) {
     let len = targets::string_len(address) as i64;
@@ -68,14 +68,14 @@ unsafe extern "C" fn dh_cstring_r(address: u64, desc: u64) {
     unsafe { dh_range_r(address, len, desc) }
 }
 
-/// A detecting body calls a library function that reads what the rule with this number measures.
+/// Checks the bytes that a library function reads for races. `measure` is the number of the rule that derives them from the operands.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_measured_r(pointer: u64, operand: u64, desc: u64, measure: u32) {
     // SAFETY: as our caller.
     unsafe { measured::<false>(pointer, operand, desc, measure, frame!()) }
 }
 
-/// The same for a function that writes.
+/// Checks the bytes that a library function writes for races. `measure` is the number of the rule that derives them from the operands.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_measured_w(pointer: u64, operand: u64, desc: u64, measure: u32) {
     // SAFETY: as our caller.
@@ -92,7 +92,7 @@ unsafe fn measured<const WRITE: bool>(pointer: u64, operand: u64, desc: u64, mea
     unsafe { crate::site::measure::ranges(measure, pointer, operand, found) }
 }
 
-/// A detecting body is about to free a block: a write to all of it.
+/// Checks a heap block for races before instrumented code frees it. The free counts as a write to the whole block.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_free(block: u64, desc: u64) {
     let len = heap::usable(block);
@@ -103,7 +103,8 @@ unsafe extern "C" fn dh_free(block: u64, desc: u64) {
     }
 }
 
-/// What a check is for. A thread outside control must not touch the detector, whose state belongs to the holder of the token.
+/// The kind of check that the calling thread makes. An uncontrolled thread makes none: only the scheduler token's holder may use the
+/// detector.
 #[inline(always)]
 fn own_purpose() -> Use {
     table::me_unsettled().map_or(Use::Nothing, |_| purpose())

@@ -1,4 +1,4 @@
-//! Run 2: the release and the acquire that order each pair that is not precise.
+//! Finds, in the second detection run, the release and the acquire (a *hand-off*) that ordered a candidate pair of accesses in this run.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
@@ -13,19 +13,19 @@ use hashbrown::HashMap;
 
 static LOG: Held<Option<HandOffs>> = Held::new(None);
 
-/// Switches the log on.
+/// Starts to log releases and acquires.
 pub fn start() {
     *LOG.borrow_mut() = Some(HandOffs::default());
 }
 
-/// The thread may have synchronised.
+/// Updates the log of releases and acquires after the thread may have synchronised.
 pub fn update(thread: ThreadId) {
     if let (Some(log), Some(clocks), Some(t)) = (&mut *LOG.borrow_mut(), clocks::clocks(), table::thread(thread)) {
         log.update(&clocks, thread, || stacks::last_of(t, false));
     }
 }
 
-/// Records the hand-offs of these pairs; `site` decodes the detector's numbers.
+/// Records the stacks of the release and the acquire that ordered each of these pairs, if any. `site` decodes the detector's site numbers.
 pub fn finish<W>(pairs: &[StatementPair<W>], site: impl Fn(u64) -> SiteId) {
     let Some(log) = &mut *LOG.borrow_mut() else { return };
     let mut found = record::HandOffs::default();

@@ -1,4 +1,4 @@
-//! Atomic operations of detecting bodies that need no scheduling decision, and that the edge search can do without.
+//! A fast path for frequent atomic operations that need no scheduling decision and that the search for edges between threads can ignore.
 //!
 //! This is the [quiet path](crate::sched::token) with all that depends only on the statement and its stack worked out beforehand.
 //! The detector sees every operation, and the schedule is the same with and without it.
@@ -18,28 +18,28 @@ use core::cell::Cell;
 use deadheat_model::{Operation, SiteKind, ThreadId};
 use deadheat_schedule::Touch;
 
-/// The entries, in pairs. Operations with the same statement and stack pointer, and different callers, share a pair.
-/// A run pays for the pages of the table, so it gets one pair for so many misses, up to the most.
+/// The table of cached operations grows by one pair of entries for this many misses, up to `MAX_PAIRS`, since a run pays for its pages.
+/// Operations with the same statement and stack pointer, but different callers, share a pair.
 const MISSES_PER_PAIR: usize = 32;
 const MIN_PAIRS: usize = 128;
 const MAX_PAIRS: usize = 4096;
 
 #[derive(Clone, Copy)]
 struct Entry {
-    /// The descriptor, plus one if the thread was alone; the stack pointer; and the thread.
+    /// The statement's descriptor (plus one if the thread was alone), the stack pointer, and the thread.
     key: (u64, u64, ThreadId),
     site: Site,
-    /// What it adds to the schedule's hash.
+    /// The operation's contribution to the schedule's hash.
     detail: u64,
-    /// Empty if the operation is not observed, so that its callers do not matter.
+    /// The return addresses that identify the callers. Empty if the edge search does not observe the operation, so that they do not matter.
     returns: Returns,
 }
 
 static TABLE: Held<Vec<[Entry; 2]>> = Held::new(Vec::new());
 static MISSES: Shared<Cell<usize>> = Shared::cell(0);
-/// A compare-exchange: the site in its entry, its address, and the value before it.
+/// A pending compare-exchange: the site in its table entry, its address, and the value in memory before it.
 type Exchange = (*const Site, u64, u64);
-/// The one whose result comes next.
+/// The compare-exchange that took the fast path and whose result is reported next.
 static EXCHANGE: Shared<Cell<Option<Exchange>>> = Shared::cell(None);
 
 #[inline(always)]
@@ -53,7 +53,7 @@ fn pair(desc: u64, stack: u64, pairs: usize) -> usize {
         & pairs.wrapping_sub(1)
 }
 
-/// The running thread is about to make an atomic operation. Returns true if it needs nothing else.
+/// Tries the fast path for the atomic operation that the running thread is about to make. Returns true if it is fully handled.
 #[inline(always)]
 pub fn passes(t: &Thread, address: u64, desc: u64, frame: Frame) -> bool {
     let (s, table) = (scheduler(), TABLE.borrow());
@@ -105,7 +105,7 @@ pub fn passes(t: &Thread, address: u64, desc: u64, frame: Frame) -> bool {
     true
 }
 
-/// A compare-exchange was made. Returns true if it has passed here, and needs nothing else.
+/// Handles the result of a compare-exchange that took the fast path. Returns false if it took the ordinary path instead.
 #[inline(always)]
 pub fn exchanged(t: &Thread, success: bool) -> bool {
     let Some((site, address, before)) = EXCHANGE.take() else {
@@ -121,7 +121,8 @@ pub fn exchanged(t: &Thread, success: bool) -> bool {
     true
 }
 
-/// The thread, whose frame is that of the site, is about to take the ordinary path. Lets its next such operations pass, if they may.
+/// Counts an atomic operation that missed the fast path, and sometimes caches it for next time. The thread's frame must be that of the
+/// site.
 #[inline(always)]
 pub fn consider(t: &Thread, site: &Site, desc: u64) {
     // A compare-exchange that has faulted has no result.
@@ -134,7 +135,7 @@ pub fn consider(t: &Thread, site: &Site, desc: u64) {
     }
 }
 
-/// One miss in eight tries to add an entry. They have no period, so that each operation of a loop has its turn.
+/// Whether this miss is among the one in eight that try to add an entry. The choice is aperiodic, so every operation of a loop gets picked.
 #[inline(always)]
 fn is_sampled(miss: usize) -> bool {
     (miss as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 == 0

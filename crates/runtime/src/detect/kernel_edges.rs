@@ -15,11 +15,11 @@ use core::sync::atomic::AtomicU64;
 use deadheat_model::ObjectKind;
 use deadheat_wire::object::{DESCRIPTOR_SIZE, DESCRIPTORS};
 
-/// A word for each descriptor, see `deadheat_wire::object::DESCRIPTORS_NAME`; only its address is used.
+/// A word that represents each file descriptor in race checks; only its address is used. See `deadheat_wire::object::DESCRIPTORS_NAME`.
 #[unsafe(no_mangle)]
 static dh_descriptors: [AtomicU64; DESCRIPTORS as usize] = [const { AtomicU64::new(0) }; DESCRIPTORS as usize];
 
-/// A descriptor was closed: its number is another's from now on.
+/// Forgets the state of a closed descriptor, since its number may be reused for another.
 pub fn closed(fd: i32) {
     crate::os::inside::closed(fd);
     if let Some(word) = dh_descriptors.get(fd as usize) {
@@ -27,33 +27,33 @@ pub fn closed(fd: i32) {
     }
 }
 
-/// A thread has a table of descriptors of its own: a number is no longer one object.
+/// Stops reporting races on descriptors once a thread has its own descriptor table, since a number then no longer names one object.
 pub fn unshared() {
     crate::detect::annotations::benign(dh_descriptors.as_ptr() as u64, DESCRIPTORS * DESCRIPTOR_SIZE);
 }
 
-/// Key of the edges through whatever has no key of its own; its bit is set in all keys.
+/// The key of the happens-before edges through kernel objects that have no key of their own. Its bit is set in all such keys.
 pub const OTHERS: u64 = 1 << 62;
 
-/// The key that a sender releases if its receiver is not known for certain, and that every receiver acquires in a proof.
+/// The edge key that a sender releases if its receiver is uncertain. Every receiver acquires it in a run that proves unordered races.
 const UNMATCHED: u64 = OTHERS | 1 << 55;
-/// The bit by which the key of a descriptor's state differs from that of the data which it receives.
+/// The bit that distinguishes the edge key of a descriptor's state from the key of the data that it receives.
 const STATE: u64 = 1 << 54;
 
-/// The keys of the pipes and sockets that have been full. Only those can tell a writer that somebody has read.
+/// The edge keys of the pipes and sockets that have been full. Only through those can a writer learn that somebody has read.
 static FULL: Held<BTreeSet<u64>> = Held::new(BTreeSet::new());
-/// A timer may send a signal, and no edge leads from the thread that has set it.
+/// Whether a timer may send a signal. No happens-before edge leads from the thread that set the timer to the handler.
 static HAS_TIMERS: Shared<Cell<bool>> = Shared::cell(false);
 
-/// Key of the edges through all message queues of POSIX.
+/// The key of the happens-before edges through all POSIX message queues.
 pub const QUEUES: u64 = OTHERS | 1 << 60;
 
-/// Key of the edges from those who give `epoll_ctl` this data to those who get it back in an event.
+/// The key of the happens-before edges from threads that pass this data to `epoll_ctl` to those that get it back in an event.
 pub fn epoll_data(data: u64) -> u64 {
     OTHERS | 1 << 57 | data & ((1 << 57) - 1)
 }
 
-/// `t` is about to do something with this descriptor that others may learn of: it writes, closes, connects.
+/// Adds a release before `t` does something with this descriptor that other threads can observe, such as a write, close or connect.
 pub fn tells(t: &Thread, fd: i32) {
     scheduler().told.set(true);
     if let Some(keys) = keys(fd) {
@@ -82,7 +82,7 @@ pub fn sends_to(t: &Thread, address: *const core::ffi::c_void, len: u32) {
     }
 }
 
-/// Like [`tells`], by something that is no descriptor.
+/// Adds a release on `key` before `t` does something that other threads can observe through the kernel. [`tells`] does so for a descriptor.
 pub fn tells_by(t: &Thread, key: u64) {
     scheduler().told.set(true);
     if observe::follows_edges() {
@@ -90,7 +90,7 @@ pub fn tells_by(t: &Thread, key: u64) {
     }
 }
 
-/// See [`tells_by`].
+/// Adds an acquire on `key` after `t` has learned something through the kernel. It is the counterpart of [`tells_by`].
 pub fn told_by(t: &Thread, key: u64) {
     match kernel_order::is_followed() {
         true => kernel_order::learn(t, Some([key])),
@@ -98,14 +98,14 @@ pub fn told_by(t: &Thread, key: u64) {
     }
 }
 
-/// The keys of a descriptor, if a proof can rely on them.
+/// The edge keys of a descriptor, if they are complete enough for a proof that two accesses are unordered.
 fn followed(fd: i32) -> Option<Keys> {
     kernel_order::is_followed()
         .then(|| keys(fd))?
         .filter(|keys| keys.is_matched)
 }
 
-/// `t` learned something by this descriptor: data, the end of data, a connection, that it is ready.
+/// Adds an acquire after `t` has learned something through this descriptor: data, the end of data, a connection, or readiness.
 pub fn told(t: &Thread, fd: i32) {
     if clocks::looks_for_unordered() {
         let keys = followed(fd).filter(|keys| {
@@ -125,13 +125,13 @@ fn is_for_writing(fd: i32) -> bool {
     unsafe { crate::base::sys::sys!(libc::SYS_fcntl, fd, libc::F_GETFL) as i32 & libc::O_ACCMODE != libc::O_RDONLY }
 }
 
-/// Whether this is a device such as `/dev/null`, through which no thread can tell another anything.
+/// Whether a descriptor is a device such as `/dev/null`, which cannot carry information between threads. Only checked in proving runs.
 fn is_memory_device(fd: i32) -> bool {
     let is_one = |stat: libc::stat| stat.st_mode & libc::S_IFMT == libc::S_IFCHR && libc::major(stat.st_rdev) == 1;
     clocks::looks_for_unordered() && is_one(status(fd))
 }
 
-/// `t` has tried to receive from this descriptor, with this result of the system call.
+/// Adds the happens-before edges for `t`'s attempt to receive from this descriptor. `result` is that of the system call.
 pub fn received(t: &Thread, fd: i32, result: isize) {
     if is_memory_device(fd) {
         return;
@@ -149,7 +149,7 @@ pub fn received(t: &Thread, fd: i32, result: isize) {
     }
 }
 
-/// `t` has tried to send to this descriptor, with this result of the system call.
+/// Adds the happens-before edges for `t`'s attempt to send to this descriptor. `result` is that of the system call.
 pub fn sent(t: &Thread, fd: i32, result: isize) {
     if is_memory_device(fd) {
         return;
@@ -162,7 +162,7 @@ pub fn sent(t: &Thread, fd: i32, result: isize) {
     }
 }
 
-/// `t` has asked for the state of a descriptor, or has changed it.
+/// Adds the happens-before edges after `t` has queried or changed the state of a descriptor.
 pub fn used(t: &Thread, fd: i32) {
     let stat = kernel_order::is_followed().then(|| status(fd));
     let (learnt, changed) = match stat.map(|stat| (stat.st_mode & libc::S_IFMT, stat)) {
@@ -186,18 +186,18 @@ pub fn used(t: &Thread, fd: i32) {
     changed.inspect(|key| observe::release_edge(t.id, ObjectKind::Descriptor, *key));
 }
 
-/// Key of the edges through a file: its locks and what is in it.
+/// The key of the happens-before edges through an open file's locks and contents.
 pub fn file(fd: i32) -> u64 {
     inode(&status(fd))
 }
 
-/// The same for a file with this status.
+/// The key of the happens-before edges through the locks and contents of the file with this status.
 pub fn inode(stat: &libc::stat) -> u64 {
     OTHERS | 1 << 59 | stat.st_ino & (STATE - 1)
 }
 
-/// `t` reads or writes what is in a file by `call`. Where pairs are looked for that nothing orders it comes after all
-/// that was written there before.
+/// Runs `call`, by which `t` reads or writes a file's contents. In a run that proves unordered races, a read is ordered after all earlier
+/// writes to the file.
 pub fn contents(t: &Thread, fd: i32, writes: bool, call: impl FnOnce() -> isize) -> isize {
     let Some(stat) = clocks::looks_for_unordered().then(|| status(fd)) else {
         if !writes {
@@ -219,17 +219,17 @@ pub fn contents(t: &Thread, fd: i32, writes: bool, call: impl FnOnce() -> isize)
 /// The keys of the happens-before edges through a descriptor.
 #[derive(Clone, Copy)]
 struct Keys {
-    /// Receiving from the descriptor acquires this one.
+    /// The key that receiving from the descriptor acquires.
     incoming: u64,
-    /// Sending to it, or closing it, releases this one.
+    /// The key that sending to the descriptor, or closing it, releases.
     outgoing: u64,
-    /// Whether it may be a signalfd.
+    /// Whether the descriptor may be a signalfd.
     takes_signals: bool,
-    /// Whether all who send to it and receive from it are sure to have these keys too.
+    /// Whether everyone who communicates through the descriptor is certain to use these keys too.
     is_matched: bool,
 }
 
-/// Sending orders only what receives at the other end. Any further order would hide races.
+/// The edge keys of a descriptor. A send is ordered only before receives at the other end, since any further order would hide races.
 fn keys(fd: i32) -> Option<Keys> {
     let stat = observe::follows_edges().then(|| status(fd))?;
     let kind = stat.st_mode & libc::S_IFMT;
@@ -274,7 +274,7 @@ fn key(endpoint: Endpoint) -> u64 {
     OTHERS | 1 << 61 | kind << 32 | u64::from(value)
 }
 
-/// Key of the edges from those who send a signal to those who handle it or waited for it.
+/// The key of the happens-before edges from the senders of a signal to the threads that handle it or wait for it.
 pub fn signal_edge(signal: i32) -> u64 {
     OTHERS | 1 << 58 | signal as u64
 }
@@ -287,12 +287,12 @@ pub fn sends_signal(t: &Thread, signal: i32) {
     }
 }
 
-/// A timer may send a signal from now on.
+/// Notes that a timer may send a signal from now on.
 pub fn sets_timer() {
     HAS_TIMERS.set(true);
 }
 
-/// `t` handles a signal, or has waited for it.
+/// Adds an acquire when `t` handles a signal or has waited for it.
 pub fn takes_signal(t: &Thread, signal: i32) {
     match HAS_TIMERS.get() || signal == libc::SIGPIPE {
         true => observe::told(t.id, ObjectKind::Descriptor, Some(signal_edge(signal))),

@@ -1,7 +1,7 @@
 //! Decides whether a run that proves unordered races may follow the edges through the kernel one by one.
 //!
-//! A missing edge would be a false proof. So a thread that learns something from the kernel is ordered after all earlier events, unless
-//! the runtime has seen everybody who could have told it that. It has not seen another process, or what the C library writes by itself.
+//! A missing edge would give a false proof. So a thread that learns something from the kernel is ordered after all earlier events, unless
+//! the runtime has seen every possible source of that information. It cannot see other processes, or the C library's internal writes.
 
 use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
@@ -28,14 +28,14 @@ const UNSEEN_CHANGES: [&str; 9] = [
     "dprintf",
 ];
 
-/// The program may tell the kernel something unseen, about any object.
+/// Whether the program may affect any kernel object in ways that the runtime does not see.
 static IS_BLIND: Shared<Cell<bool>> = Shared::cell(false);
-/// It may change a file's attributes unseen.
+/// Whether the program may change a file's attributes through functions that the runtime does not intercept.
 static HAS_UNSEEN_ATTRIBUTES: Shared<Cell<bool>> = Shared::cell(false);
 /// The inodes that a stream may write to, once for each such stream.
 static STREAMS: Held<Vec<u64>> = Held::new(Vec::new());
 
-/// Notes which functions these loaded files can call.
+/// Checks the imports of the instrumented files for functions that change files or write to descriptors without being intercepted.
 pub fn note_imports(images: &[Image]) {
     let own = images.iter().filter(|image| system_libraries::is_instrumented(image));
     for name in own
@@ -50,23 +50,23 @@ pub fn note_imports(images: &[Image]) {
     }
 }
 
-/// From now on, the program may tell the kernel anything unseen.
+/// Notes that from now on the program may affect any kernel object in ways that the runtime does not see.
 pub fn lose_sight() {
     IS_BLIND.set(true);
 }
 
-/// Whether this run proves unordered races, and sees all who use the kernel's objects.
+/// Whether this run proves unordered races and sees every use of kernel objects, so that it can follow individual edges through them.
 pub fn is_followed() -> bool {
     let has_others = scheduler().others.get() || peer::present() || inside::has_unseen_code();
     clocks::looks_for_unordered() && !IS_BLIND.get() && !has_others
 }
 
-/// Whether every change of a file's attributes is seen.
+/// Whether the runtime sees every change of a file's attributes.
 pub fn sees_attributes() -> bool {
     !HAS_UNSEEN_ATTRIBUTES.get()
 }
 
-/// A stream may write to this descriptor from now on.
+/// Notes that a stdio stream may write to this descriptor from now on. The runtime does not see such writes.
 pub fn stream_opened(fd: i32) {
     if clocks::looks_for_unordered() {
         match status(fd) {
@@ -77,7 +77,7 @@ pub fn stream_opened(fd: i32) {
     }
 }
 
-/// A stream that may have written to this inode is closed.
+/// Notes that a stdio stream that may have written to this inode is closed.
 pub fn stream_closed(inode: u64) {
     let streams = &mut *STREAMS.borrow_mut();
     streams
@@ -86,12 +86,12 @@ pub fn stream_closed(inode: u64) {
         .inspect(|at| _ = streams.swap_remove(*at));
 }
 
-/// Whether every write to this file is seen. One without a name may have come from `tmpfile`.
+/// Whether the runtime sees every write to this file. It does not for stdio streams, and a file without a name may be from `tmpfile`.
 pub fn sees_writes(stat: &libc::stat) -> bool {
     stat.st_nlink > 0 && !STREAMS.borrow().contains(&stat.st_ino)
 }
 
-/// `t` has learnt something from those who released these keys. With none, it may have been anybody.
+/// Orders `t` after the threads that released these edge keys. With `None`, the information may have come from any thread.
 pub fn learn(t: &Thread, keys: Option<impl IntoIterator<Item = u64>>) {
     let Some(keys) = keys else {
         return observe::told(t.id, ObjectKind::Descriptor, None);

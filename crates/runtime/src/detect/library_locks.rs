@@ -1,7 +1,8 @@
 //! The locks of [prebuilt](crate::prebuilt) libraries, as parts of [cycles of waiting](lock_order).
 //!
-//! Such a lock is a word that the detector has seen a locked instruction take. It counts only if the function that the program has called
-//! takes it at once, so the library's private locks stay out. Its place is that call. A function that only tries a lock looks the same.
+//! Such a lock is a word that the detector has seen a locked instruction acquire. It counts only if the library function that the program
+//! called acquires it directly, which excludes the library's private locks. Its reported location is that call. A try-lock function cannot
+//! be distinguished from a blocking one.
 
 use crate::base::frames::Frame;
 use crate::base::objects;
@@ -10,10 +11,10 @@ use crate::thread::Thread;
 use crate::thread::wait::Wait;
 use deadheat_model::{ObjectKind, Operation};
 
-/// The bytes of stack that a function may have used when it takes its lock.
+/// The maximum number of stack bytes that a library function may have used when it acquires a lock, for the lock to count.
 const DEPTH: u64 = 256;
 
-/// Runs `work` as if the thread stood at its call of the library, if the instruction at its frame belongs to that call.
+/// Runs `work` with the thread's frame set to the program's call into the library. `None` if the thread is not directly inside that call.
 fn at_call<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
     let (inside, call): (Frame, Frame) = (t.frame.get(), t.library_call.get());
     let is_near = (1..=DEPTH).contains(&call.stack.wrapping_sub(inside.stack));
@@ -27,7 +28,7 @@ fn at_call<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
     Some(result)
 }
 
-/// What a thread does that is about to change this word: `usual`, or its part in the cycle that the run is directed at.
+/// The operation of a thread that is about to change a library's lock word: `usual`, or its part in the lock cycle that the run targets.
 #[inline]
 pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
     if !lock_order::directed() || clocks::holds_word(t.id, address) {
@@ -39,7 +40,7 @@ pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
     .unwrap_or(usual)
 }
 
-/// The thread may have taken or released this word.
+/// Updates the lock order after the thread may have acquired or released the library's lock word at this address.
 #[inline]
 pub fn changed(t: &Thread, address: u64) {
     if !lock_order::notes() && !lock_order::directed() {

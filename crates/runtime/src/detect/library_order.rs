@@ -1,7 +1,7 @@
-//! The order that a [prebuilt] library may make with plain loads and stores.
+//! Accounts for the ordering that a [prebuilt] (uninstrumented) library may create with plain loads and stores.
 //!
-//! No run can prove a race by the lack of an order if such a library may lie between its accesses. So the pair is not precise, and gets
-//! directed runs like one that a lock has ordered.
+//! The lack of a happens-before edge proves no race if such a library may have run between the two accesses. So the pair is not marked as
+//! precise, and gets directed runs like a pair that a lock has ordered.
 
 use crate::base::report;
 use crate::detect::clocks::{OBSERVER, Purpose};
@@ -11,7 +11,7 @@ use crate::thread::table;
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{Notice, Record, UnseenPlace};
 
-/// The thread is at this address, which may be in such a library.
+/// Notes that the thread executes code at this address. If that is in an unmodelled prebuilt library, it may synchronise there.
 pub fn passes(thread: ThreadId, address: u64) {
     let is_new =
         |library: &mut Library| (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone());
@@ -28,7 +28,7 @@ pub fn passes(thread: ThreadId, address: u64) {
     }
 }
 
-/// One thread has stopped, and another goes on. Either may be in such a library.
+/// Notes a context switch, at which either thread may be inside an uninstrumented library.
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
     if prebuilt::exist() && from != to {

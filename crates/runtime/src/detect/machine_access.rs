@@ -1,14 +1,14 @@
 //! Volatile accesses, and plain ones beside a compiler barrier, which release and acquire on x86-64.
 //!
-//! Between themselves they order nothing, as the language says. They do order with assembly and with unseen code, for which
-//! the language has no rules.
+//! Such accesses do not synchronise with each other, as the language says. They do synchronise with assembly and uninstrumented code, for
+//! which the language has no rules.
 
 use crate::detect::atomics::GRANULES;
 use crate::detect::{atomics, clocks, unseen};
 use crate::site::{self, Site};
 use deadheat_model::ThreadId;
 
-/// The thread has just made such an access.
+/// Updates the clocks after the thread has made a volatile access, or a plain access beside a compiler barrier.
 pub fn made(thread: ThreadId, site: &Site, address: u64) {
     unseen::before_access(thread);
     if site.order.acquires() && GRANULES.borrow().contains(&(address / 8)) {

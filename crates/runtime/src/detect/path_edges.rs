@@ -13,11 +13,11 @@ use alloc::vec::Vec;
 use deadheat_model::ObjectKind;
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, c_char, c_int};
 
-/// The key that every change of a name releases. A directory's listing and a symbolic link can show any of those.
+/// The edge key that every creation or removal of a file name releases. A directory listing or a symbolic link can reveal any of those.
 const ALL_NAMES: u64 = OTHERS | 1 << 56;
-/// The key of the names that are not known, which every look-up acquires.
+/// The edge key for created files whose names the runtime does not know. Every path look-up acquires it.
 const UNKNOWN_NAME: u64 = ALL_NAMES | 1;
-/// These directories show the state of threads and descriptors.
+/// The path prefixes of the pseudo-files that show the state of threads and descriptors.
 const VIEWS: [&[u8]; 4] = [b"/proc", b"/sys", b"/dev/fd", b"/dev/std"];
 
 /// What a call finds out about a path.
@@ -25,13 +25,13 @@ const VIEWS: [&[u8]; 4] = [b"/proc", b"/sys", b"/dev/fd", b"/dev/std"];
 pub enum Look {
     /// The call only finds out whether the path exists.
     Existence,
-    /// It finds out whether the file may be used too.
+    /// The call also finds out whether the file may be accessed.
     Permission,
-    /// It gets the attributes of the file too, or the entries of the directory.
+    /// The call also gets the attributes of the file, or the entries of the directory.
     Status,
 }
 
-/// A path that a call is given.
+/// A path argument of a call, with the descriptor of the directory that it is relative to.
 #[derive(Clone, Copy)]
 pub struct Path {
     directory: c_int,
@@ -43,12 +43,12 @@ fn key(name: &[u8]) -> u64 {
     ALL_NAMES | 1 << 32 | u64::from(name.iter().fold(0x811c_9dc5, mix))
 }
 
-/// Whether this run predicts races, and has threads that a path can order. It follows only the keys of names.
+/// Whether this run predicts races and has unjoined threads that a path could order. Such a run follows only the edges through file names.
 fn predicts() -> bool {
     observe::follows_edges() && !clocks::looks_for_unordered() && crate::thread::table::all().unjoined.get() > 0
 }
 
-/// `t` has created some name.
+/// Adds a release after `t` has created a file whose name the runtime does not know.
 pub fn name_unknown(t: &Thread) {
     if clocks::looks_for_unordered() {
         observe::release_edge(t.id, ObjectKind::Descriptor, UNKNOWN_NAME);
@@ -114,7 +114,7 @@ impl Path {
         Some(keys)
     }
 
-    /// `t` has looked this path up.
+    /// Orders `t` after the file system changes that its look-up of this path can reveal.
     pub fn look_up(self, t: &Thread, look: Look) {
         if predicts() {
             self.names()
@@ -130,15 +130,16 @@ impl Path {
     }
 }
 
-/// A path that a call may change.
+/// A path that a call may change, with its status from before the call.
 pub struct Watched {
     path: Path,
-    /// Its status before the call, in a run that needs that.
+    /// The status of the path before the call, if this run needs it. The inner `None` means that the status could not be read.
     before: Option<Option<libc::stat>>,
 }
 
 impl Watched {
-    /// `t` has made the call. If that has changed nothing, nobody can learn of it.
+    /// Adds the happens-before edges after `t`'s call on the path. A call that changed nothing releases nothing, since no thread can
+    /// observe it.
     pub fn after_change(self, t: &Thread) {
         let path = self.path;
         path.look_up(t, Look::Existence);

@@ -1,7 +1,7 @@
-//! Reads-from edges in run 1, and the granules that run 2 must watch to find the same edges.
+//! Reads-from edges in the first detection run, and the memory granules that the second run must watch to find the same edges.
 //!
-//! A critical section that writes has its own context in this mode, so the cell names the section of the last write. The
-//! first read of that value by another thread fails the inline check.
+//! In this mode a critical section that writes has its own context, so the shadow cell identifies the section of the last write. The first
+//! read of that value by another thread fails the inline check.
 
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
@@ -13,8 +13,8 @@ use deadheat_detect::{HappensBefore, ReadEdge};
 use deadheat_model::{SiteKind, ThreadId};
 use hashbrown::HashSet;
 
-/// Granules of edges that were already known are kept up to this number. Run 2 may need them, because it knows the
-/// hand-made locks from the start and so has fewer other edges.
+/// The number of granules up to which those of already known edges are kept too. The second detection run may need them, because it knows
+/// the hand-made locks from the start and so has fewer other edges.
 const MAX_KNOWN: usize = 4096;
 
 static ENABLED: Shared<Cell<bool>> = Shared::cell(false);
@@ -39,7 +39,7 @@ pub fn reads(kind: SiteKind) -> bool {
     !matches!(kind, SiteKind::Write | SiteKind::AtomicStore | SiteKind::Free)
 }
 
-/// An access finds a value that may give an edge, written in context `writer`. `store` is the descriptor of a write check,
+/// Adds a reads-from edge if an access reads a value that was written in context `writer`. `store` is the descriptor of a write check,
 /// which may stand for a read too. Returns whether the thread's clock has advanced.
 pub fn accessed(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer: u32, store: Option<u64>) -> bool {
     if store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
@@ -52,7 +52,7 @@ pub fn accessed(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writ
     edge == ReadEdge::New
 }
 
-/// The granules that carried edges.
+/// The memory granules through which reads-from edges were found.
 pub fn carriers() -> Vec<u64> {
     CARRIERS.borrow().iter().copied().collect()
 }

@@ -5,7 +5,7 @@ use crate::detect::{functions, granules, statements, view};
 use deadheat_detect::HappensBefore;
 use deadheat_model::ThreadId;
 
-/// The running thread's moment changed.
+/// Updates the detector's state after the running thread's clock or lockset has changed.
 #[inline]
 pub fn refresh(t: ThreadId) {
     change_clocks(t, |_| {});

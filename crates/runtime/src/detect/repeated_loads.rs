@@ -1,4 +1,4 @@
-//! Atomic loads that a thread repeats while nothing changes: noted now, accounted for later.
+//! A fast path for atomic loads that a thread repeats while nothing changes. They are logged in a batch and accounted for later.
 //!
 //! A *period* is a stretch in which one thread enters the runtime only for atomic operations, and these change no clock,
 //! lockset or lock word ([`deadheat_detect::HappensBefore::changes`]). A load that was made before in the period, by
@@ -29,45 +29,45 @@ use deadheat_wire::object::FLAG_ASSEMBLY;
 use deadheat_wire::plan::Mode;
 use hashbrown::HashMap;
 
-/// Operations of a period before its loads are remembered. Most periods end sooner.
+/// The number of atomic operations without a clock change (a period) after which loads are remembered. Most periods end sooner.
 const SHORT_PERIOD: u32 = 32;
-/// See the module.
+/// The number of consecutive operations with the same call-stack location that a statement needs for the fast path, if edges are observed.
 const WARM_UP: u32 = 64;
-/// Loads that are remembered in one period.
+/// The maximum number of table entries in one period, a stretch of atomic operations without a clock change.
 const MAX_ENTRIES: usize = 1 << 15;
-/// The same after a period that came back to none of its loads. A walk over a large array would fill the index in vain.
+/// The lower limit on entries after a period that repeated none of its loads. A walk over a large array would fill the index in vain.
 const FEW_ENTRIES: usize = WRITES + 256;
-/// The first entries hold the writes of a batch, each at its position in the batch.
+/// The number of entries at the start of the table that hold the writes of a batch, each at its position in the batch.
 const WRITES: usize = SPIN_ROUNDS as usize;
-/// No thread's record.
+/// A pointer that is not the record of any thread. It means that no batch is open.
 const NOBODY: *const Thread = core::ptr::dangling_mut();
 
-/// What makes two loads the same.
+/// The identity of an atomic load: two loads with equal keys count as repetitions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Key {
-    /// What it reads.
+    /// The address that the load reads.
     pub address: u64,
-    /// Any number that tells the statement from others.
+    /// Any number that distinguishes the statement from others.
     pub statement: u64,
     /// The program's stack pointer.
     pub stack: u64,
 }
 
-/// A load that was made in the period, or a write of the batch.
+/// A remembered atomic load that may be repeated, or a write in the current batch.
 #[derive(Clone)]
 struct Entry {
     key: Key,
     kind: SiteKind,
-    /// The aligned 8 bytes that held the value.
+    /// The contents of the aligned 8 bytes that held the loaded value.
     granule: u64,
     value: u64,
-    /// What it adds to the schedule's hash.
+    /// The operation's contribution to the schedule's hash.
     detail: u64,
-    /// The index of the load that last followed it.
+    /// The index of the load that most recently followed this one.
     next: u32,
 }
 
-/// It matches no load.
+/// A filler entry that matches no load.
 const UNUSED: Entry = Entry {
     key: Key {
         address: 0,
@@ -81,62 +81,63 @@ const UNUSED: Entry = Entry {
     next: 0,
 };
 
-/// A write for the batch.
+/// An atomic write that is added to the batch of operations that are accounted for later.
 pub struct Passed {
-    /// Its kind.
+    /// The kind of atomic operation.
     pub kind: SiteKind,
-    /// What it writes.
+    /// The address that the operation writes.
     pub address: u64,
-    /// What it finds there.
+    /// The value that the operation finds at the address.
     pub value: u64,
-    /// What it adds to the schedule's hash.
+    /// The operation's contribution to the schedule's hash.
     pub detail: u64,
 }
 
 /// An operation that has just taken the ordinary path, and that may be repeated.
 pub struct Made<'a> {
-    /// None for a load that is remembered by its address.
+    /// The detector's state before the operation. `None` for a load that is remembered by its address.
     pub write: Option<Write>,
-    /// Its site.
+    /// The instrumented site of the operation.
     pub site: &'a Site,
-    /// As [`passes`] is asked about it.
+    /// The key with which [`passes`] looks the operation up.
     pub key: Key,
-    /// What it finds.
+    /// The value that the operation finds in memory.
     pub value: u64,
-    /// Its location, if the edge search has computed one.
+    /// The operation's call-stack location, if the search for edges between threads has computed one.
     pub location: Option<u64>,
 }
 
-/// Whether the running thread's period can go on after the current operation.
+/// Whether the running thread's period, its stretch of atomic operations without a clock change, can continue after the current operation.
 #[derive(Clone, Copy)]
 pub struct Continues(pub bool);
 
 type Locations = HashMap<(u64, u64), (Option<u64>, u32), FixedState>;
 
 struct State {
-    /// The thread that may pass loads, or [`NOBODY`].
+    /// The thread whose batch is open, so that it may use the fast path, or [`NOBODY`].
     thread: Cell<*const Thread>,
-    /// [`WRITES`] entries, and then the loads of the period. Every index that the state holds lies in it, unless it is empty.
+    /// [`WRITES`] entries for writes, followed by the remembered loads. Unless it is empty, every index stored in this struct is valid for
+    /// it.
     entries: Held<Vec<Entry>>,
     index: Held<HashMap<Key, u32, FixedState>>,
-    /// The last load that has an entry.
+    /// The index in `entries` of the most recent load that has an entry.
     last: Cell<u32>,
-    /// The loads passed are the first `passed`, which is at most `limit`.
+    /// The entry indices of the operations that took the fast path. The first `passed` are valid, and `passed` is at most `limit`.
     batch: Held<[u32; SPIN_ROUNDS as usize]>,
     passed: Cell<usize>,
     limit: Cell<usize>,
     passed_writes: Cell<u64>,
     is_on: Cell<bool>,
-    /// An operation of the period can be repeated.
+    /// Whether some operation has been remembered since the clocks last changed, and so can be repeated.
     has_known: Cell<bool>,
-    /// The number of entries that the period may have.
+    /// The maximum length of `entries` in the current period.
     room: Cell<usize>,
-    /// The period has come back to a load that has an entry.
+    /// Whether the current period has repeated a load that has an entry.
     has_returned: Cell<bool>,
-    /// Of the current period.
+    /// The number of atomic operations since the clocks last changed, counted up to `SHORT_PERIOD`.
     operations: Cell<u32>,
     changes: Cell<u64>,
-    /// By statement and stack pointer: the last location, and the operations in a row that had it.
+    /// By statement and stack pointer: the last call-stack location, and the number of consecutive operations that had it.
     locations: Held<Locations>,
 }
 
@@ -158,13 +159,13 @@ static STATE: Shared<State> = Shared(State {
     locations: Held::new(HashMap::with_hasher(FixedState)),
 });
 
-/// The calling thread is about to make a load. Returns true if it is a repetition, which needs nothing else.
+/// Tries the fast path for the load that the calling thread is about to make. Returns true if it is a repetition and is fully handled.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
     tls::thread() == STATE.thread.get() && (passes_as_expected(key) || passes_out_of_turn(key))
 }
 
-/// The same for any atomic operation, if it also follows the same load as the last time.
+/// Tries the fast path without a look-up: returns true if the atomic operation repeats the load that followed the previous one last time.
 #[inline(always)]
 pub fn passes_as_expected(key: Key) -> bool {
     let state = &*STATE;
@@ -205,7 +206,7 @@ fn passes_out_of_turn(key: Key) -> bool {
     passes_as_expected(key)
 }
 
-/// Most batches end only because a spin must be looked for.
+/// Accounts for the full batch and opens the next. Most batches end only because the spin detector must run.
 #[inline(never)]
 fn next_batch() {
     // SAFETY: the calling thread's record.
@@ -215,13 +216,13 @@ fn next_batch() {
     STATE.open_batch(t, limit);
 }
 
-/// Whether the calling thread has a batch.
+/// Whether the calling thread has an open batch of repeated atomic operations.
 #[inline(always)]
 pub fn is_open() -> bool {
     tls::thread() == STATE.thread.get()
 }
 
-/// Whether the last period was long enough for operations to be remembered.
+/// Whether the latest stretch of atomic operations without a clock change was long enough for operations to be remembered.
 #[inline(always)]
 pub fn is_long() -> bool {
     STATE.operations.get() == SHORT_PERIOD
@@ -233,13 +234,13 @@ pub fn may_repeat(kind: SiteKind) -> bool {
     is_long() && (kind != SiteKind::AtomicCompareExchange || STATE.has_known.get())
 }
 
-/// Whether no further load of the period can be remembered.
+/// Whether the table of remembered loads has reached its limit.
 #[inline(always)]
 pub fn is_full() -> bool {
     STATE.entries.borrow().len() >= STATE.room.get()
 }
 
-/// Adds a write to the calling thread's batch, unless the scheduler must see it.
+/// Adds a write to the calling thread's batch. Returns false if the scheduler must see the write instead.
 #[inline(always)]
 pub fn pass_write(write: Passed) -> bool {
     if STATE.passed.get() == STATE.limit.get() {
@@ -265,7 +266,8 @@ unsafe fn granule(address: u64) -> u64 {
     unsafe { ((address & !7) as *const u64).read_volatile() }
 }
 
-/// Ends the period, unless the caller goes on to [`resume`] it. Called by the holder of the token.
+/// Accounts for the open batch and ends the period, unless the caller goes on to [`resume`] it. Called by the holder of the scheduler
+/// token.
 #[inline(always)]
 pub fn end() -> Continues {
     let state = &*STATE;
@@ -298,7 +300,7 @@ fn settle() {
     state::scheduler().account_loads(t, batch.iter().map(|load| entry(load).detail));
 }
 
-/// `t` has made an atomic operation on the ordinary path.
+/// Continues or restarts the period after `t` has made an atomic operation on the ordinary path, and may remember that operation.
 #[inline(always)]
 pub fn resume(t: &Thread, continues: Continues, made: Option<Made<'_>>) {
     let state = &*STATE;

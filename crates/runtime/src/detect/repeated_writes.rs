@@ -1,4 +1,4 @@
-//! Relaxed atomic writes whose effect on the detector is known from an earlier one in the period.
+//! A fast path for relaxed atomic writes whose effect on the detector is known from an earlier write, with no clock change in between.
 //!
 //! Within a period ([`repeated_loads`]) a statement's effect depends only on the state that it finds: the shadow cell with its
 //! history set, and the location's release sequences. The ordinary path notes that state before and after a write. A later write
@@ -17,10 +17,11 @@ use alloc::vec::Vec;
 use deadheat_detect::AtomicState;
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 
-/// Slots of the table. A loop over bytes has some hundred transitions, and two in one slot both take the ordinary path.
+/// The slots of the transition table. A loop over bytes has a few hundred transitions, and two that share a slot both take the ordinary
+/// path.
 const TRANSITIONS: usize = 4096;
 
-/// What the detector has for an address.
+/// The detector's state for one address: its shadow cell, its history set and its release sequences.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct State {
     cell: u64,
@@ -37,7 +38,7 @@ impl State {
     }
 }
 
-/// What one statement makes of one state.
+/// The cached effect of one statement on the detector's state for an address.
 #[derive(Clone, Copy)]
 struct Transition {
     /// The statement, the stack pointer, and the table's generation plus the address modulo 8.
@@ -51,11 +52,11 @@ struct Transition {
 
 struct Table {
     transitions: Vec<Transition>,
-    /// A multiple of 8. Entries of earlier generations are unused.
+    /// The current generation of the table, a multiple of 8. Entries of earlier generations are invalid.
     generation: u64,
-    /// A bit for each statement with a transition, by hash.
+    /// A filter with one bit, chosen by hash, for each statement that has a transition.
     statements: u64,
-    /// [`deadheat_detect::HappensBefore::state_reuses`] in this generation.
+    /// The value of [`deadheat_detect::HappensBefore::state_reuses`] in this generation of the table.
     reuses: u64,
 }
 
@@ -87,7 +88,7 @@ impl Table {
     }
 }
 
-/// The calling thread is about to make an atomic operation. Returns true if it is a known write, which needs nothing else.
+/// Tries the fast path for the calling thread's next atomic operation. Returns true if its effect was cached and it is fully handled.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
     let (table, address) = (&mut *TABLE.borrow_mut(), key.address);
@@ -121,7 +122,7 @@ pub fn passes(key: Key) -> bool {
     true
 }
 
-/// A write that is about to take the ordinary path.
+/// The detector's state just before an atomic write takes the ordinary path, kept so that the write's effect can be cached.
 #[derive(Clone, Copy)]
 pub struct Write {
     found: State,
@@ -129,7 +130,7 @@ pub struct Write {
 }
 
 impl Write {
-    /// None if an operation of this site can never be passed.
+    /// Captures the detector's state before an atomic operation. `None` if the operation cannot use the fast path.
     #[inline]
     pub fn before(site: &Site, address: u64) -> Option<Write> {
         let may_repeat = match site.kind {
@@ -146,7 +147,7 @@ impl Write {
         Some(Write { found, conflicts })
     }
 
-    /// The write is done, and the period goes on. Returns whether it is known from now on.
+    /// Caches the effect of the finished write, which has changed no clock. Returns false if the write cannot be repeated on the fast path.
     pub fn note(self, thread: ThreadId, site: &Site, key: Key, detail: u64) -> bool {
         let (Some(after), Some(clocks)) = (State::at(key.address), &mut clocks::clocks()) else {
             return false;
@@ -172,7 +173,7 @@ impl Write {
     }
 }
 
-/// The period has ended.
+/// Invalidates all cached transitions, as is needed when a stretch of atomic operations without a clock change ends.
 #[inline(always)]
 pub fn forget() {
     let table = &mut *TABLE.borrow_mut();

@@ -1,22 +1,22 @@
-//! The lines of memory whose granules may have history sets, so that all other sets can be collected.
+//! Lists the 64-byte lines of memory whose granules may refer to access history sets, so that unreferenced sets can be garbage-collected.
 
 use crate::base::held::Held;
 use crate::detect::shadow::{GRANULE, HAS_SETS, set, side};
 use alloc::vec::Vec;
 use deadheat_detect::HistorySets;
 
-/// The fewest lines that are listed before those without sets are removed.
+/// The minimum length of the list of lines before those without history sets are pruned from it.
 const MIN_LINES: usize = 1 << 12;
-/// Bytes of a line.
+/// The size of a line of memory in bytes.
 const LINE: u64 = 64;
 
-/// A line is listed again whenever it gets a set after its memory was freed.
+/// The lines that may have history sets. A line is listed again whenever it gets a set after its memory was freed.
 static LINES: Held<Vec<u64>> = Held::new(Vec::new());
 
-/// The line of this granule gets its first set.
+/// Lists and initialises the 64-byte line of this granule when the line gets its first history set.
 ///
 /// # Safety
-/// The granule has a shadow.
+/// The granule has shadow memory.
 #[inline(never)]
 pub unsafe fn add(granule: u64) {
     let (lines, line) = (&mut *LINES.borrow_mut(), granule & !(LINE - 1));
@@ -41,7 +41,7 @@ fn prune(lines: &mut Vec<u64>) {
     lines.dedup();
 }
 
-/// Collects the sets that no granule has.
+/// Garbage-collects the history sets that no granule refers to.
 pub fn collect(sets: &mut HistorySets) {
     let lines = &mut *LINES.borrow_mut();
     // SAFETY: as in `prune`.

@@ -1,7 +1,7 @@
-//! Which statements use the same memory or lock, and beside which threads they run, for concurrency coverage.
+//! Records which statements use the same memory or lock, and which threads are alive meanwhile, for concurrency coverage.
 //!
-//! Every plain access is a site in such a run. Only the first few addresses of each stack are kept, and a hot site is
-//! switched off until another thread runs. A thread is a bit, at the remainder of its number.
+//! In such a run every plain access calls the runtime. Only the first few addresses of each stack are kept, and a hot site is switched off
+//! until another thread runs. Sets of threads are bit masks, indexed by the thread number modulo 64.
 
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
@@ -17,16 +17,16 @@ use deadheat_wire::details::{SampledUse, SharedState, Sharing};
 use deadheat_wire::record::Record;
 use hashbrown::HashMap;
 
-/// The addresses that are kept of one stack, in one thread and beside the same other threads.
+/// The number of addresses that are sampled for each combination of call stack, thread and set of concurrent threads.
 const SAMPLES: u32 = 16;
-/// A site is switched off after this many executions in one turn.
+/// An access site is switched off after this many executions in one time slice.
 const HOT: u32 = 4096;
-/// The frames that are kept of a stack. An unoptimised library has many below the user's.
+/// The number of frames that are kept of a stack. An unoptimised library has many frames below the user's.
 const DEPTH: usize = 16;
-/// The most addresses that are followed at once.
+/// The maximum number of addresses that are tracked at once.
 const MAX_ADDRESSES: usize = 1 << 20;
 
-/// What has used one address.
+/// The statements and threads that have used one address.
 #[derive(Default)]
 struct Location {
     state: SharedState,
@@ -36,20 +36,20 @@ struct Location {
 }
 
 struct Samples {
-    /// The number in `uses` of each stack, by its own number and whether it starts at a site.
+    /// The index in `uses` of each call stack, by the stack's ID and whether it starts at an instrumented access.
     numbers: BTreeMap<(u32, bool), u32>,
     uses: Vec<SampledUse>,
-    /// The samples so far of a use, by its thread and the threads beside it.
+    /// The number of samples so far, by index in `uses`, thread and set of concurrent threads.
     counts: HashMap<(u32, u64, u64), u32, FixedState>,
     locations: BTreeMap<u64, Location>,
-    /// The states of addresses that are gone.
+    /// The final sharing states of the addresses whose objects no longer exist.
     states: BTreeSet<SharedState>,
-    /// The executions of each site in this turn, by its address.
+    /// The number of executions of each access site in this time slice, by the site's address.
     executions: HashMap<u64, u32, FixedState>,
     switched_off: Vec<patch::Jump>,
-    /// For each thread, those that existed beside it, apart from its own children.
+    /// For each thread, a bit mask of the threads that existed at the same time, apart from its own children.
     peers: [u64; 64],
-    /// The threads that have not ended; 0 if that is not known yet in this turn.
+    /// A bit mask of the threads that have not ended; 0 if it has not been computed yet in this time slice.
     live: u64,
     dropped: u64,
 }
@@ -68,7 +68,7 @@ static SAMPLED: Held<Samples> = Held::new(Samples {
     dropped: 0,
 });
 
-/// Sharing is recorded from now on.
+/// Starts to record which statements share memory and locks.
 pub fn start() {
     IS_ON.set(true);
 }
@@ -81,7 +81,7 @@ fn live() -> u64 {
     table::live_threads().iter().fold(0, |all, t| all | 1 << slot(t.id))
 }
 
-/// A thread has created another.
+/// Updates the sets of concurrent threads after `parent` has created `child`.
 pub fn thread_created(parent: ThreadId, child: ThreadId) {
     if IS_ON.get() {
         let live = live();
@@ -96,7 +96,7 @@ pub fn thread_created(parent: ThreadId, child: ThreadId) {
     }
 }
 
-/// Another thread runs, or other threads exist.
+/// Switches hot sites back on and resets their counts, because another thread runs or the set of threads has changed.
 #[inline]
 pub fn new_turn() {
     if IS_ON.get() {
@@ -110,7 +110,7 @@ pub fn new_turn() {
     }
 }
 
-/// A thread makes a plain access at a site.
+/// Samples a thread's non-atomic access, and switches its site off once it is hot.
 #[inline]
 pub fn accessed(t: &Thread, site: &Site, address: u64) {
     if IS_ON.get() {
@@ -126,18 +126,18 @@ pub fn accessed(t: &Thread, site: &Site, address: u64) {
     }
 }
 
-/// How an address is used. The flag says whether it is written.
+/// How an address is used. The `bool` says whether it is written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// By a plain access.
+    /// A non-atomic access.
     Plain(bool),
-    /// By an atomic operation.
+    /// An atomic operation.
     Atomic(bool),
-    /// As a lock.
+    /// The address is used as a lock.
     Lock,
 }
 
-/// A thread uses an address, from the stack with which it has left the program's code.
+/// Samples a thread's use of an address, under the call stack with which the thread entered the runtime.
 #[cold]
 pub fn note(t: &Thread, address: u64, kind: Kind) {
     let (stack, at_site) = (stacks::counted(t, kind != Kind::Lock, DEPTH).0, kind != Kind::Lock);
@@ -185,7 +185,7 @@ pub fn note(t: &Thread, address: u64, kind: Kind) {
     location.state.uses.insert(number);
 }
 
-/// What tells the local variables at an address of the thread's own stack apart: where their function returns to.
+/// For an address on the thread's own stack, the return address of the frame that holds it. This distinguishes locals at the same address.
 fn owner(t: &Thread, address: u64, at_site: bool) -> Option<u64> {
     let (at, mut owner) = (t.frame.get(), None);
     let (low, high) = t.stack.get();
@@ -197,7 +197,7 @@ fn owner(t: &Thread, address: u64, at_site: bool) -> Option<u64> {
     owner
 }
 
-/// The objects in this memory are gone.
+/// Stops tracking the addresses in a memory range whose objects no longer exist, and keeps their final states.
 #[inline]
 pub fn forget(start: u64, len: u64) {
     if IS_ON.get() {
@@ -211,7 +211,7 @@ pub fn forget(start: u64, len: u64) {
     }
 }
 
-/// The run ends.
+/// Writes the sharing record at the end of the run.
 pub fn finish() {
     if IS_ON.get() {
         forget(0, u64::MAX);

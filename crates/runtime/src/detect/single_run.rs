@@ -1,7 +1,7 @@
-//! Detection in an observed run, which cannot be repeated ([`deadheat_detect::RecentAccesses`]).
+//! Race detection in an *observed* run: a single run that cannot be repeated ([`deadheat_detect::RecentAccesses`]).
 //!
-//! It takes the place of run 2's detector. The context word matches no cell, so every check reaches [`super::statements`]. A race is
-//! recorded at once, since a server is often killed.
+//! This module replaces the detector of the second detection run. The context word matches no shadow cell, so every check reaches
+//! [`super::statements`]. A race is recorded at once, since a server is often killed.
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
@@ -19,7 +19,7 @@ use deadheat_model::{Access, ByteRange, SiteId, SiteKind, ThreadId};
 use deadheat_wire::record::{Notice, Pair, Record, Witness};
 use hashbrown::{HashMap, HashSet};
 
-/// The most origins that are distinguished by their locks. Further ones are recorded as holding none.
+/// The maximum number of access origins (site, stack and locks) that keep their locksets. Further ones are recorded as holding no lock.
 const MAX_ORIGINS: usize = 1 << 22;
 
 /// Where an access is made, and under which locks.
@@ -53,28 +53,28 @@ impl Origins {
 struct Run {
     accesses: RecentAccesses,
     origins: Origins,
-    /// The pairs of sites that are recorded, and whether they race for certain.
+    /// The pairs of sites that were already reported, each with whether the race is certain.
     reported: HashSet<(SiteId, SiteId, bool), FixedState>,
 }
 
 static RUN: Held<Option<Box<Run>>> = Held::new(None);
-/// Any thread may read this.
+/// Whether this run detects races in a single pass. Any thread may read this flag.
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
-/// All memory is checked from now on.
+/// Starts single-run race detection, which checks all memory.
 pub fn start() {
     *RUN.borrow_mut() = Some(Box::default());
     IS_ON.set(true);
     check::set_context(u32::MAX);
 }
 
-/// Whether this run is observed.
+/// Whether this is an observed run, which detects races in a single pass because it cannot be repeated.
 #[inline(always)]
 pub fn is_on() -> bool {
     IS_ON.get()
 }
 
-/// The other threads are gone in the child of a fork, and its memory is its own.
+/// Drops the access history in the child of a fork, where the other threads are gone and the memory is the child's own.
 pub fn forked() {
     if let Some(run) = &mut *RUN.borrow_mut() {
         // Freeing the pages would copy them.
@@ -82,14 +82,14 @@ pub fn forked() {
     }
 }
 
-/// The bytes belong to another object from now on.
+/// Forgets the accesses to a memory range that is being reused for another object.
 pub fn forget(start: u64, len: u64) {
     if let Some(run) = &mut *RUN.borrow_mut() {
         run.accesses.forget(start, len);
     }
 }
 
-/// The running thread executes a statement that touches these granules, each with a mask of its bytes.
+/// Checks an access of the running thread for races and records it. `granules` are the 8-byte granules touched, each with a byte mask.
 #[inline]
 pub fn access(
     thread: ThreadId,
@@ -185,7 +185,7 @@ impl Run {
     }
 }
 
-/// The run ends.
+/// At the end of the run, writes a notice if the access history had to be dropped.
 pub fn finish() {
     if let Some(count @ 1..) = RUN.borrow().as_ref().map(|run| run.accesses.restarts) {
         let what = "histories of all memory dropped".into();

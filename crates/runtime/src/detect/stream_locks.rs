@@ -29,7 +29,7 @@ pub fn held(clocks: &mut HappensBefore, thread: ThreadId, is_in_stream: bool) ->
     }
 }
 
-/// Whether both sets have the lock of one stream.
+/// Whether both locksets contain the lock of the same stdio stream.
 pub fn excludes(clocks: &HappensBefore, [a, b]: [Lockset; 2]) -> bool {
     let is_stream = |lock| {
         clocks

@@ -1,4 +1,4 @@
-//! Records the threads of a run that goes no further: what each waits for, and what it holds.
+//! Records the threads of a deadlocked or hanging run: what each waits for, and which locks it holds.
 
 use crate::direct::thread_states::recent_atomics;
 use crate::events::Stuck;
@@ -12,13 +12,13 @@ use deadheat_model::{ObjectId, ObjectKind, ThreadId, WaitReason};
 use deadheat_wire::record;
 use deadheat_wire::record::{Deadlock, Hang, Record, Waiting};
 
-/// The first of these words that is a lock which another thread holds.
+/// Finds the first of these addresses that is a lock word held by a thread other than `t`. Returns the holder and the lock.
 fn contended(t: &Thread, words: &[u64]) -> Option<(ThreadId, ObjectId)> {
     let mut held = words.iter().copied().filter_map(word_holder);
     held.find(|(holder, _)| *holder != t.id)
 }
 
-/// Locks such as parking_lot's and abseil's put a waiter to sleep on a futex of its own, after it has marked the lock's word.
+/// Records the lock that each futex sleeper wants. Locks such as parking_lot's and abseil's mark their word, but sleep on a separate futex.
 fn record_contended() {
     let sleepers = crate::thread::table::threads().filter(|t| futex(t.wait.get()).is_some());
     let lock_of = |t: &Thread| {
@@ -47,7 +47,7 @@ fn waiting() -> Vec<Waiting> {
     threads
 }
 
-/// Records what the objects lie in that threads wait for and hold.
+/// Records which variables or heap blocks contain the objects that the threads wait for and hold.
 fn tell(threads: &[Waiting]) {
     for waiting in threads {
         let wanted = match waiting.reason {
@@ -102,7 +102,7 @@ fn word_holder(address: u64) -> Option<(ThreadId, ObjectId)> {
     holder.filter(|(holder, _)| !is_parked(*holder))
 }
 
-/// Whether a lock is a word that some thread sleeps on: of what was taken once, that proves a lock.
+/// Whether a held lock is an atomic word that some thread waits on. Such a waiter proves that a word acquired only once is really a lock.
 fn is_waited_for(held: &record::Held) -> bool {
     let mut threads = table::threads();
     let address = held.object.address;

@@ -1,4 +1,4 @@
-//! Run 1: which statements were suspicious at which granules. The tool skips run 2 if it has examined them all before.
+//! Collects the race candidates of the first detection run, by statement and granule. The tool skips the second run if it knows them all.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
@@ -6,12 +6,12 @@ use alloc::vec::Vec;
 use deadheat_wire::record::Record;
 use hashbrown::HashSet;
 
-/// More suspicions than this are not reported.
+/// If a run has more race candidates than this, none of them are listed.
 const MAX_SUSPICIONS: usize = 4096;
 
 static SEEN: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
-/// The access of statement `site` to `granule` was suspicious.
+/// Notes that the access of statement `site` to `granule` is a race candidate.
 #[inline]
 pub fn note(granule: u64, site: u64) {
     let seen = &mut *SEEN.borrow_mut();
@@ -20,7 +20,7 @@ pub fn note(granule: u64, site: u64) {
     }
 }
 
-/// The run ends.
+/// Writes the hashes of the run's race candidates at its end, unless there are too many.
 pub fn finish() {
     if SEEN.borrow().len() <= MAX_SUSPICIONS {
         let mut all: Vec<u64> = SEEN.borrow().iter().copied().collect();

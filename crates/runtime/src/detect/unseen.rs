@@ -4,9 +4,10 @@
 //! ordered after all earlier events, all stores become visible, and every later acquire of any thread is ordered after it.
 //! Threads that stay out of it keep their exact clocks.
 //!
-//! A trap reports the entry. While it is lifted the thread counts as inside. It is set again before the thread's next checked
-//! access or atomic operation, and at a switch. None of this is a scheduling point. Only runs that prove unordered races or
-//! read stale values set traps, from the first thread on. An observed run sets them until the first entry.
+//! A trap reports that a thread enters such code. While the trap is lifted, the thread counts as inside. The trap is set again before the
+//! thread's next checked access or atomic operation, and at a context switch. None of this is a scheduling point. Only runs that prove
+//! unordered races or read stale values set traps, from the first created thread on. An observed run, which detects races in a single pass,
+//! sets them until the first entry.
 
 use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
@@ -26,15 +27,15 @@ use deadheat_model::ThreadId;
 use deadheat_wire::plan::Mode;
 use deadheat_wire::record::{Notice, Record, UnseenPlace};
 
-/// A thread that comes back this often in one time slice counts as inside for the rest of it, which bounds the cost of a loop.
+/// A thread that enters uninstrumented code this often in one time slice counts as inside it for the rest, which bounds the cost of a loop.
 const ENTRIES_PER_SLICE: u32 = 16;
-/// The runtime and the signal handler run code of these, so they cannot be trapped.
+/// The libraries whose code cannot be trapped, because the runtime and the signal handler run it themselves.
 const UNTRAPPABLE: [&str; 3] = ["libc.so", "ld-linux", "linux-vdso"];
 
 struct State {
-    /// A second thread was created.
+    /// Whether a second thread has been created.
     has_begun: Cell<bool>,
-    /// No trap is set any more.
+    /// Whether trapping has ended for the rest of the run.
     has_ended: Cell<bool>,
     entries_in_slice: Cell<u32>,
     reported: Held<Vec<UnseenPlace>>,
@@ -46,29 +47,29 @@ static STATE: Shared<State> = Shared(State {
     entries_in_slice: Cell::new(0),
     reported: Held::new(Vec::new()),
 });
-/// Some trap is lifted, so the running thread may be inside.
+/// Whether some trap is lifted, so that the running thread may be inside uninstrumented code.
 static IS_INSIDE: AtomicBool = AtomicBool::new(false);
-/// A thread that deadheat does not control hit a trap.
+/// Whether a thread that deadheat does not control has hit a trap.
 static HAS_UNCONTROLLED: AtomicBool = AtomicBool::new(false);
 
-/// Whether this run needs to know about unseen code.
+/// Whether this run needs to know when threads enter uninstrumented code.
 pub fn is_followed() -> bool {
     let proves = matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.unordered);
     proves || clocks::plans_stale_reads() || single_run::is_on()
 }
 
-/// Whether such code may have run since the second thread was created. Only an observed run knows that.
+/// Whether uninstrumented code may have run since the second thread was created. Only meaningful in an observed (single-pass) run.
 pub fn may_have_run() -> bool {
     STATE.has_ended.get()
 }
 
-/// Whether this run may set traps.
+/// Whether this run may set traps that report entries into uninstrumented code.
 pub fn sets_traps() -> bool {
     let is_debugged = settings::plan().is_some_and(|plan| plan.extension.second.is_debugged);
     is_followed() && !is_debugged && !STATE.has_ended.get()
 }
 
-/// These uninstrumented libraries are loaded. Their constructors may have run.
+/// Registers newly loaded uninstrumented libraries for trapping. Their constructors may already have run.
 pub fn add_libraries(images: &[Image], names: &[alloc::string::String]) {
     for image in images.iter().filter(|image| names.contains(&image.name)) {
         let file = image.name.rsplit('/').next().unwrap_or_default();
@@ -79,7 +80,7 @@ pub fn add_libraries(images: &[Image], names: &[alloc::string::String]) {
     }
 }
 
-/// A loaded file has this uninstrumented code.
+/// Registers a loaded file's region of uninstrumented code for trapping.
 pub fn add(region: Region) {
     let name = region.name.clone();
     if sets_traps() && traps::add(region) && STATE.has_begun.get() {
@@ -91,14 +92,14 @@ pub fn add(region: Region) {
     }
 }
 
-/// A thread was created. The new thread knows all that unseen code did before.
+/// Sets the traps when the first thread is created. The new thread is already ordered after all that uninstrumented code did before.
 pub fn thread_created(parent: ThreadId) {
     if !STATE.has_begun.replace(true) {
         set_traps(parent);
     }
 }
 
-/// The process leaves the runtime's control, or proves nothing more by the lack of an order.
+/// Lifts the traps for good, because the process leaves the runtime's control or no longer proves races by the lack of an order.
 pub fn end() {
     STATE.has_ended.set(true);
     IS_INSIDE.store(false, Relaxed);
@@ -111,7 +112,7 @@ fn end_if_observed() {
     }
 }
 
-/// Handles a fault at this code address if it is a trap's.
+/// Handles a fault at this code address if a trap on uninstrumented code caused it. Returns whether one did.
 pub fn hit(address: u64) -> bool {
     let is_trap = traps::exist()
         && traps::hit(address, |name| {
@@ -129,7 +130,7 @@ pub fn hit(address: u64) -> bool {
     is_trap
 }
 
-/// The thread is about to execute assembly that was not decoded, or has executed it.
+/// Treats undecoded assembly as uninstrumented code that may synchronise. Called before and after the thread executes it.
 pub fn at_assembly(thread: ThreadId, site: &Site) {
     if STATE.has_begun.get() && is_followed() {
         enter(thread, UnseenPlace::Assembly(site.id));
@@ -138,13 +139,14 @@ pub fn at_assembly(thread: ThreadId, site: &Site) {
     }
 }
 
-/// Whether the running thread may be in such code.
+/// Whether the running thread may be inside uninstrumented code.
 #[inline(always)]
 pub fn is_inside() -> bool {
     IS_INSIDE.load(Relaxed)
 }
 
-/// The thread is about to make a checked access or an atomic operation.
+/// Called before a checked access or an atomic operation. Accounts for any uninstrumented code that the thread ran, and sets the traps
+/// again.
 #[inline]
 pub fn before_access(thread: ThreadId) {
     if IS_INSIDE.load(Relaxed) {
@@ -157,7 +159,7 @@ pub fn before_access(thread: ThreadId) {
     }
 }
 
-/// `to` holds the token now, and runs on this kernel thread.
+/// Updates the traps after a context switch. `to` now holds the scheduler token, and runs on the calling kernel thread.
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
     if traps::exist() {
@@ -174,7 +176,7 @@ pub fn switched(from: ThreadId, to: ThreadId) {
     }
 }
 
-/// Lifts the traps until the thread's next access. What follows may have a small stack or block all signals.
+/// Lifts the traps until the thread's next access, because the code that follows may have a small stack or block all signals.
 pub fn suspend() {
     if traps::exist() && sets_traps() && STATE.has_begun.get() {
         traps::lift();

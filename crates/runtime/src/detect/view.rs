@@ -1,29 +1,31 @@
-//! What the thunks know of the detector in run 1, so that they make the commonest steps of a granule by themselves.
+//! Detector state for the assembly thunks of the first detection run, so that they can make the commonest shadow updates by themselves.
 
 use crate::base::held::Shared;
 use core::cell::Cell;
 use deadheat_detect::{Block, Epoch, HappensBefore, Lockset};
 use deadheat_model::ThreadId;
 
-/// Most of it is of the running thread. It is valid in run 1, while the context is not 0.
+/// The detector state that assembly thunks read, mostly the running thread's. It is valid in the first detection run while `context` is not
+/// 0.
 #[repr(C)]
 pub struct View {
-    /// The context that cells are compared with. It is 0 in run 2, and `u32::MAX` in an observed run.
+    /// The context that shadow cells are compared with. It is 0 in the second detection run, and `u32::MAX` in an observed (single-pass)
+    /// run.
     pub context: Cell<u32>,
     pub thread: Cell<u32>,
     pub lockset: Cell<Lockset>,
-    /// See [`deadheat_detect::Contexts::before_turn`].
+    /// No other thread has made an access since the running one entered a context above this ([`deadheat_detect::Contexts::before_turn`]).
     pub before_turn: Cell<u32>,
-    /// The first components of the thread's clock, and their number.
+    /// The first components of the running thread's vector clock. The field `threads` is their number.
     pub epochs: Cell<*const Epoch>,
     pub threads: Cell<u32>,
-    /// A thunk has made a write that the detector does not know of.
+    /// Whether a thunk has handled a write that the detector has not been told of yet.
     pub has_written: Cell<bool>,
     pub blocks: Cell<*const Block>,
     pub locksets: Cell<*const Lockset>,
 }
 
-/// See the module.
+/// The detector state that the assembly thunks read for their fast paths.
 pub static VIEW: Shared<View> = Shared(View {
     context: Cell::new(0),
     thread: Cell::new(0),
@@ -36,14 +38,14 @@ pub static VIEW: Shared<View> = Shared(View {
     locksets: Cell::new(core::ptr::null()),
 });
 
-/// Run 1 begins.
+/// Publishes the addresses of the detector's tables to the thunks, at the start of the first detection run.
 pub fn start(clocks: &mut HappensBefore) {
     let (blocks, locksets) = clocks.contexts().pin();
     VIEW.blocks.set(blocks.as_ptr());
     VIEW.locksets.set(locksets.as_ptr());
 }
 
-/// This thread runs, or has learned of others.
+/// Publishes a thread's ID and clock to the thunks. Called when the thread starts to run or has synchronised with others.
 #[inline]
 pub fn set_thread(clocks: &mut HappensBefore, thread: ThreadId) {
     let epochs = clocks.first_epochs(thread);
@@ -52,7 +54,7 @@ pub fn set_thread(clocks: &mut HappensBefore, thread: ThreadId) {
     VIEW.threads.set(epochs.len() as u32);
 }
 
-/// Tells the detector if a thunk has made a write. That is due before the context changes or a lock is released.
+/// Tells the detector if a thunk has handled a write. Must be called before the context changes or a lock is released.
 #[inline(always)]
 pub fn report_writes(clocks: &mut HappensBefore) {
     if VIEW.has_written.take() {

@@ -21,55 +21,55 @@ use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_MAY_BE_STALE};
 use deadheat_wire::record::Record;
 use deadheat_wire::weak::{AtomicOperation, Choices, StaleRead, Weak, WeakRun};
 
-/// The most choices of one run.
+/// The maximum number of weak behaviours, such as stale reads, that a run chooses by itself.
 const MAX_CHOICES: usize = 256;
-/// Operations that are kept for the report.
+/// The number of recent atomic operations that are kept for the report.
 const OPERATIONS: usize = 2048;
-/// The last of them that are recorded.
+/// The number of most recent atomic operations that are written to the record of a stale read.
 const RECORDED: usize = 192;
 
 #[derive(Clone, Copy, Default)]
 struct PerThread {
     ordinal: u64,
-    /// Its operations so far that had a choice.
+    /// The number of the thread's operations so far that could have behaved weakly.
     opportunities: u64,
-    /// The last locations that it read stale, and how often in a row.
+    /// The last addresses from which the thread read a stale value, each with the number of consecutive stale reads.
     stale: [(u64, u8); 4],
-    /// Its last atomic operation was an SC read-modify-write.
+    /// Whether the thread's last atomic operation was a sequentially consistent read-modify-write.
     after_locked: bool,
-    /// Its next compare-exchange fails spuriously.
+    /// Whether the thread's next compare-exchange fails spuriously.
     fails: bool,
-    /// Its last weak one did.
+    /// Whether the thread's last weak compare-exchange failed spuriously.
     has_failed: bool,
-    /// The value that its next compare-exchange expects.
+    /// The value that the thread's next compare-exchange expects.
     expected: u64,
-    /// What was decided about the compare-exchange that it is making.
+    /// The event and the implied fence that were decided for the thread's compare-exchange in progress.
     exchange: Option<(AtomicEvent, Option<Implied>)>,
 }
 
-/// What a script wants of a thread's next operations.
+/// The weak behaviours that the exhaustive search's script requests for a thread's next operations.
 #[derive(Clone, Copy, Default)]
 pub struct Scripted {
-    /// The stores that its load misses, or that its store overtakes.
+    /// The number of newest stores that the thread's next load misses, or that its next store is ordered before.
     pub age: u8,
-    /// Its weak compare-exchange fails, or its wait returns.
+    /// Whether the thread's next weak compare-exchange fails spuriously, or its next wait returns spuriously.
     pub is_spurious: bool,
-    /// The waiters that its signal skips.
+    /// The number of waiters that the thread's next condition variable signal skips.
     pub waiter: u8,
-    /// Its update is not one of a dummy variable.
+    /// Whether the thread's next read-modify-write is on a shared variable, and not on a dummy variable that only serves as a fence.
     pub is_shared: bool,
 }
 
 /// Why an atomic operation is also a full fence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Implied {
-    /// Its instruction may be meant as one.
+    /// The operation's instruction may be meant as a fence, as in assembly or a `__sync` builtin.
     Instruction,
-    /// It updates a variable that nothing else seems to use.
+    /// The operation updates a variable that nothing else seems to use, which is an idiom for a fence.
     Dummy,
 }
 
-/// What is decided.
+/// The kind of weak behaviour that is being decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Age,
@@ -79,14 +79,14 @@ enum Kind {
 }
 
 static SCRIPTED: Held<Vec<Scripted>> = Held::new(Vec::new());
-/// The model has not allowed what the script wanted.
+/// Whether the memory model has forbidden a weak behaviour that the script requested.
 static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
-/// That was the write of a compare-exchange.
+/// Whether the behaviour that the memory model forbade was the write of a compare-exchange.
 static HAS_REFUSED_EXCHANGE: Shared<Cell<bool>> = Shared::cell(false);
-/// The value of the last store, if it has overtaken others.
+/// The value of the last store, if it was ordered before stores that executed earlier.
 static OVERTAKING_VALUE: Shared<Cell<Option<u64>>> = Shared::cell(None);
 
-/// See [`Scripted`].
+/// The weak behaviours that the exhaustive search's script requests for this thread's next operations.
 pub fn scripted(thread: ThreadId) -> RefMut<'static, Scripted> {
     SCRIPTED.borrow_mut().map(|all| {
         all.resize(all.len().max(thread.index() + 1), Scripted::default());
@@ -94,27 +94,27 @@ pub fn scripted(thread: ThreadId) -> RefMut<'static, Scripted> {
     })
 }
 
-/// Whether the model has not allowed something that the script wanted.
+/// Whether the memory model has forbidden a weak behaviour that the exhaustive search's script requested.
 pub fn has_refused() -> bool {
     HAS_REFUSED.get()
 }
 
-/// Whether the last compare-exchange would have written if the model had allowed the source that the script wanted.
+/// Whether the last compare-exchange would have written if the memory model had let it read the store that the script requested.
 pub fn has_refused_exchange() -> bool {
     HAS_REFUSED_EXCHANGE.get()
 }
 
-/// The value of the last store, if memory does not have it.
+/// Takes the value of the last store, if that store was ordered before earlier ones and so is not in memory.
 pub fn take_overtaking_value() -> Option<u64> {
     OVERTAKING_VALUE.take()
 }
 
-/// Whether code may have synchronised unseen.
+/// Whether stale reads have been stopped, because code may have synchronised without the runtime's knowledge.
 pub fn is_stopped() -> bool {
     STOPPED.get()
 }
 
-/// Whether the wait that the thread is about to begin returns at once.
+/// Decides whether the wait that the thread is about to begin returns at once, as a spurious wake-up.
 #[inline]
 pub fn wakes_spuriously(thread: ThreadId, address: u64) -> bool {
     IS_ON.get()
@@ -123,7 +123,7 @@ pub fn wakes_spuriously(thread: ThreadId, address: u64) -> bool {
             .is_some_and(|mut state| state.wakes_spuriously(thread, address))
 }
 
-/// The position in the queue of the waiter that a signal wakes.
+/// Chooses the waiter that a condition variable signal wakes. Returns its position in the queue.
 #[inline]
 pub fn waiter(thread: ThreadId, address: u64, waiters: impl FnOnce() -> usize) -> usize {
     let Some(mut state) = STATE.some_mut().filter(|_| IS_ON.get()) else {
@@ -139,7 +139,7 @@ pub fn waiter(thread: ThreadId, address: u64, waiters: impl FnOnce() -> usize) -
     skipped.into()
 }
 
-/// An operation whose stack is known by its number.
+/// An executed atomic operation: its thread, action, ordering, address and the ID of its call stack.
 #[derive(Clone, Copy)]
 struct Executed(ThreadId, AtomicAction, MemoryOrder, u64, u32);
 
@@ -149,21 +149,21 @@ struct State {
     threads: Vec<PerThread>,
     /// The addresses of the loaded files.
     images: Vec<Range<u64>>,
-    /// The newest value of a location that holds an old one: address, size, value.
+    /// The address, size and newest value of a location that temporarily holds an old value, to be restored after the operation.
     displaced: Option<(u64, usize, u64)>,
-    /// The stores that are overtaken, if the operation that displaced it is a store.
+    /// The number of earlier stores that the current operation is ordered before, if it writes to the `displaced` location.
     overtaken: usize,
     varies_wake_ups: bool,
     operations: VecDeque<Executed>,
-    /// Operations so far.
+    /// The number of operations that were added to `operations` so far.
     count: u32,
 }
 
 static STATE: Held<Option<State>> = Held::new(None);
-/// Any thread may read this.
+/// Whether this run simulates weak memory. Any thread may read this flag.
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
-/// The start-up is over.
+/// Starts to simulate weak memory as the plan asks. Called when the program's start-up is over.
 pub fn start(plan: &'static Weak, varies_wake_ups: bool) {
     let Some(clocks) = &mut clocks::clocks().filter(|clocks| clocks.keeps_full()) else {
         return;
@@ -188,12 +188,13 @@ pub fn start(plan: &'static Weak, varies_wake_ups: bool) {
 
 static STOPPED: Shared<Cell<bool>> = Shared::cell(false);
 
-/// Code may synchronise unseen from now on, so no further load is stale. Returns whether that is new.
+/// Stops stale reads, because code may synchronise without the runtime's knowledge from now on. Returns false if they were already stopped.
 pub fn stop() -> bool {
     !STOPPED.replace(true)
 }
 
-/// Something acts as a barrier for all threads: the kernel told something, a signal came, memory was protected.
+/// Makes all stores visible to all threads, after an event that acts as a barrier: information from the kernel, a signal, memory
+/// protection.
 #[inline]
 pub fn barrier() {
     if let (Some(_), Some(clocks)) = (&mut *STATE.borrow_mut(), &mut clocks::clocks()) {
@@ -201,8 +202,8 @@ pub fn barrier() {
     }
 }
 
-/// The ordering that a fence has in this run. One for the compiler alone is `Relaxed`; it completes a locked instruction to a
-/// full fence, as code for x86-64 intends.
+/// The ordering that a fence has in this run. A compiler-only fence is passed as `Relaxed`; after a locked instruction it counts as a full
+/// fence, as code for x86-64 intends.
 #[inline]
 pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
     let Some(state) = &mut *STATE.borrow_mut() else {
@@ -215,7 +216,7 @@ pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
     }
 }
 
-/// An atomic operation is about to take effect. Returns the full fence that must follow it, if any.
+/// Decides the weak behaviour of an atomic operation that is about to take effect. Returns the full fence that must follow it, if any.
 #[inline]
 pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> Option<Implied> {
     let mut state = STATE.some_mut()?;
@@ -231,7 +232,7 @@ pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: 
     fence
 }
 
-/// A compare-exchange is about to be executed. It takes effect once its result is known.
+/// Decides the weak behaviour of a compare-exchange that is about to execute. It reaches the clocks only once its result is known.
 pub fn before_exchange(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, mut event: AtomicEvent) {
     if let Some(state) = &mut *STATE.borrow_mut() {
         let fence = state.before(clocks, thread, site, &mut event);
@@ -239,14 +240,14 @@ pub fn before_exchange(clocks: &mut HappensBefore, thread: ThreadId, site: &Site
     }
 }
 
-/// The thread's next compare-exchange expects this value.
+/// Notes the value that the thread's next compare-exchange expects.
 pub fn expects(thread: ThreadId, value: u64) {
     if let Some(state) = &mut *STATE.borrow_mut() {
         state.of(thread).expected = value;
     }
 }
 
-/// The atomic instruction has executed.
+/// Restores the newest value in memory after an atomic instruction that was given an old value or overtook a store.
 #[inline]
 pub fn loaded() {
     if let Some(state) = &mut *STATE.borrow_mut()
@@ -259,7 +260,7 @@ pub fn loaded() {
     }
 }
 
-/// A weak compare-exchange follows. It fails if the byte at `flag` is set.
+/// Decides whether the thread's next weak compare-exchange fails spuriously, and if so sets the byte at `flag`, which makes it fail.
 pub fn weak_exchange(thread: ThreadId, flag: u64) {
     let Some(state) = &mut *STATE.borrow_mut() else { return };
     let is_allowed = state.plan.model == MemoryModel::C11 && (!state.of(thread).has_failed || !state.is_random());
@@ -272,7 +273,7 @@ pub fn weak_exchange(thread: ThreadId, flag: u64) {
     }
 }
 
-/// The run ends.
+/// Writes the record of the run's weak behaviours at its end.
 pub fn finish() {
     if let Some(state) = &mut *STATE.borrow_mut() {
         report::write(&Record::Weak(core::mem::take(&mut state.run)));
@@ -312,7 +313,7 @@ impl State {
         matches!(self.plan.choices, Choices::Listed(_))
     }
 
-    /// Whether the run makes its own choices. They need limits, so that loops end.
+    /// Whether the run chooses weak behaviours by itself, at random or by a pattern. Such choices need limits, so that loops end.
     fn is_random(&self) -> bool {
         matches!(self.plan.choices, Choices::Random { .. } | Choices::Pattern(_))
     }
@@ -347,7 +348,7 @@ impl State {
         strengthened.map_or(order, |(_, order)| *order)
     }
 
-    /// What the script wants of this decision.
+    /// The choice that the exhaustive search's script requests for this kind of decision, if any.
     fn wanted(&self, thread: ThreadId, kind: Kind) -> Option<u8> {
         let mut own = (self.plan.choices == Choices::Scripted).then(|| scripted(thread))?;
         match kind {
@@ -358,7 +359,8 @@ impl State {
         }
     }
 
-    /// Counts an operation that can have a choice, and decides about it. `most` is the highest age that is allowed.
+    /// Counts an operation that may behave weakly, and decides whether it does. Returns its age, the number of stores or waiters that it
+    /// skips, which is at most `most`.
     fn choose(&mut self, thread: ThreadId, kind: Kind, most: Option<u8>) -> Option<u8> {
         let (ordinal, wanted) = (self.of(thread).ordinal, self.wanted(thread, kind));
         self.of(thread).ordinal += 1;
@@ -412,7 +414,7 @@ impl State {
     }
 }
 
-/// Whether the operation has the sites with which it can be made on an old value.
+/// Whether an atomic operation has the instrumentation that is needed to execute it on an old value.
 pub fn may_be_stale(site: &Site) -> bool {
     match site.kind {
         SiteKind::AtomicLoad | SiteKind::AtomicStore => site.flags & FLAG_HAS_RESULT != 0,
@@ -420,7 +422,7 @@ pub fn may_be_stale(site: &Site) -> bool {
     }
 }
 
-/// A detecting body has made an atomic load, store or update.
+/// Called by instrumented code after an atomic load, store or update, so that the newest value can be restored in memory.
 #[unsafe(no_mangle)]
 extern "C" fn dh_loaded() {
     if IS_ON.get() {

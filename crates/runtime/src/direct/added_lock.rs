@@ -1,4 +1,4 @@
-//! Enforces the advice to take a lock at a racing access.
+//! Simulates the advised fix of taking a lock at a racing access, so that the advice can be tested.
 //!
 //! The access waits until no other thread holds the lock, and then has no scheduling point. That is what a critical section of its own
 //! would do, whatever kind of lock it is.
@@ -14,7 +14,7 @@ fn holds(t: &Thread, lock: u64) -> bool {
     t.locks.borrow().iter().any(|held| held.1 == lock) || clocks::holds_word(t.id, lock)
 }
 
-/// Waits for the plan's lock before an access at this address. Returns false if there is none, or the thread holds it already.
+/// Before an access, waits until the lock that the plan adds is free. Returns false if the plan adds none, or the thread holds it already.
 #[inline]
 pub fn take(thread: ThreadId, address: u64) -> bool {
     let lock = match settings::plan().and_then(|plan| plan.extension.third.added_lock) {

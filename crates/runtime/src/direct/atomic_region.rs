@@ -4,7 +4,7 @@ use crate::thread::{InRegion, Thread};
 use deadheat_wire::extension::AtomicRegion;
 use deadheat_wire::weak::AtomicOperation;
 
-/// A thread comes to an operation with this stack.
+/// Updates whether a thread is inside the region where it must not be preempted, when it reaches an operation with this call stack.
 pub fn comes(thread: &Thread, region: AtomicRegion, stack: &[u64]) {
     let is_at = |key: u64| AtomicOperation::keys(stack).any(|own| own == key);
     let left = match thread.region.get() {

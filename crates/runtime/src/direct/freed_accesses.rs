@@ -1,8 +1,8 @@
 //! The run that lists the statements which access freed blocks.
 //!
-//! It is a run 2 ([`statements`](crate::detect::statements)) in which the flagged granules are those of the blocks in quarantine.
-//! So it checks every access of the program, and only those to freed blocks leave the inlined check. Checks may claim
-//! more bytes than their statements touch, so the proof is a directed run at the listed statements.
+//! It works like the second detection run ([`statements`](crate::detect::statements)), with the granules of quarantined blocks flagged. So
+//! it checks every access of the program, and only those to freed blocks leave the inlined check. Checks may cover more bytes than their
+//! statements touch, so the proof is a directed run at the listed statements.
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
@@ -25,7 +25,7 @@ struct Listing {
 
 static LISTING: Held<Option<Listing>> = Held::new(None);
 
-/// Switches this on.
+/// Starts to list the statements that access freed blocks.
 pub fn start() {
     *LISTING.borrow_mut() = Some(Listing {
         flagged_bytes: 0,
@@ -33,13 +33,13 @@ pub fn start() {
     });
 }
 
-/// Whether this is such a run.
+/// Whether this run lists the statements that access freed blocks.
 #[inline(always)]
 pub fn on() -> bool {
     LISTING.borrow().is_some()
 }
 
-/// A block enters the quarantine. Returns how many of its bytes are flagged.
+/// Flags a freed block in shadow memory as it enters the quarantine, so that accesses to it are noticed. Returns the flagged bytes.
 #[inline]
 pub fn flag(start: u64, len: u64) -> u32 {
     let Some(listing) = &mut *LISTING.borrow_mut() else {
@@ -63,7 +63,7 @@ pub fn flag(start: u64, len: u64) -> u32 {
     len as u32
 }
 
-/// A block with this many flagged bytes leaves the quarantine. The side bytes stay, since its neighbours may need them.
+/// Clears the shadow cells of a block that leaves the quarantine. The per-line side bytes stay, since neighbouring blocks may need them.
 #[inline]
 pub fn unflag(start: u64, flagged: u32) {
     if flagged > 0 {
@@ -72,7 +72,7 @@ pub fn unflag(start: u64, flagged: u32) {
     }
 }
 
-/// The running thread is about to access a flagged granule.
+/// Reports the running thread's imminent access to a freed block, once for each statement.
 pub fn accessed(access: Access, frame: Frame) {
     // The quarantine sees a second free by itself.
     if let Some(listing) = LISTING.borrow_mut().as_mut().filter(|_| access.kind != SiteKind::Free)

@@ -6,17 +6,17 @@
 use crate::base::held::Held;
 use alloc::vec::Vec;
 
-/// Freed blocks that wait for reuse.
+/// The maximum number of freed blocks that wait for reuse.
 const BLOCKS: usize = 16;
-/// The usable size of the largest of them.
+/// The usable size of the largest block that is kept for reuse.
 const LARGEST: u64 = 4096;
 /// A block serves a request that is less than this many bytes smaller.
 const ROUNDING: u64 = 24;
 
-/// The start and usable size of each block, the newest last. `None` if blocks are not reused.
+/// The start and usable size of each freed block that waits for reuse, the newest last. `None` if blocks are not reused.
 static FREED: Held<Option<Vec<(u64, u64)>>> = Held::new(None);
 
-/// Switches reuse on.
+/// Starts to reuse freed blocks immediately.
 pub fn start() {
     *FREED.borrow_mut() = Some(Vec::new());
 }
@@ -31,7 +31,7 @@ pub fn keep(block: u64, usable: u64) -> Option<u64> {
     (freed.len() > BLOCKS).then(|| freed.remove(0).0)
 }
 
-/// A kept block for a request of this size.
+/// Takes the most recently freed block that fits an allocation of this size, if one was kept.
 #[inline]
 pub fn take(size: u64) -> Option<u64> {
     crate::thread::table::me_unsettled()?;

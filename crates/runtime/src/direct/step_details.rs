@@ -20,7 +20,7 @@ struct Details {
     open: BTreeMap<ThreadId, (u32, Access)>,
     /// The index of each thread's latest step.
     latest: BTreeMap<ThreadId, u32>,
-    /// The recorded blocks of tasks, by start and allocating stack.
+    /// The heap blocks of tasks that were already recorded, by start address and allocating stack.
     blocks: BTreeSet<(u64, Vec<u64>)>,
 }
 
@@ -40,7 +40,7 @@ fn scalar(access: &Access) -> Option<u64> {
     (bytes.len() as u64 == access.bytes.len).then_some(u64::from_le_bytes(word))
 }
 
-/// The thread has come to the step with this index.
+/// Records the held locks, the running task and the value before the access, when the thread reaches the trace step with this index.
 pub fn begin(t: &Thread, index: u32, access: Option<Access>, stack: &[u64]) {
     let mut locks = stuck_threads::held(t);
     locks.extend(
@@ -69,7 +69,7 @@ pub fn begin(t: &Thread, index: u32, access: Option<Access>, stack: &[u64]) {
     details.latest.insert(t.id, index);
 }
 
-/// A signal has ended the running thread's wait, and its call fails. Returns the error number.
+/// Records that a signal has interrupted the running thread's wait, so that its call fails. Returns `EINTR`.
 pub fn interrupted() -> i32 {
     if let Some(t) = running::me() {
         let details = &mut *DETAILS.borrow_mut();
@@ -81,7 +81,8 @@ pub fn interrupted() -> i32 {
     libc::EINTR
 }
 
-/// Another thread is about to run. Each thread has either made its last access, or was preempted before it and may find another value.
+/// Updates the values of pending accesses before a context switch. Each thread has either made its last access, or was preempted before it
+/// and may find another value.
 pub fn switched() {
     let open: Vec<(u32, Access)> = DETAILS.borrow().open.values().copied().collect();
     for (index, access) in open {
@@ -96,7 +97,7 @@ pub fn switched() {
     }
 }
 
-/// The thread has made the access of its last step.
+/// Records the value that the thread's last step has written, now that its access has executed.
 pub fn end(thread: ThreadId) {
     let open = DETAILS.borrow_mut().open.remove(&thread);
     let Some((index, access)) = open.filter(|(_, access)| access.kind.writes()) else {
@@ -113,7 +114,7 @@ pub fn end(thread: ThreadId) {
         .extend(after.map(|value| (index, StepDetail::After(value))));
 }
 
-/// Writes what has been collected.
+/// Writes the collected step details to the record file.
 pub fn flush() {
     let recorded = core::mem::take(&mut DETAILS.borrow_mut().recorded);
     if !recorded.is_empty() {
@@ -121,7 +122,7 @@ pub fn flush() {
     }
 }
 
-/// A child process has steps of its own.
+/// Clears the step details in a child process, which has a trace of its own.
 pub fn forked() {
     *DETAILS.borrow_mut() = EMPTY;
 }

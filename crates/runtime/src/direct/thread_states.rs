@@ -1,4 +1,4 @@
-//! Each thread's latest target and atomic operations.
+//! Per-thread state: the latest access at a target statement, and the recent atomic operations.
 
 use crate::base::frames::Frame;
 use crate::base::held::{Held, RefMut};
@@ -7,14 +7,14 @@ use alloc::vec::Vec;
 use deadheat_model::{Access, SiteKind, ThreadId};
 use deadheat_schedule::{Spin, SpinDetector};
 
-/// Where a thread is, or was last, at a site.
+/// A thread's current or most recent access at an instrumented site, with its stack position.
 #[derive(Clone, Copy, Debug)]
 pub struct Place {
-    /// What it does there.
+    /// The access that the thread makes at the site.
     pub access: Access,
-    /// The site's frame; its code address is the site's own.
+    /// The site's stack frame. Its code address is that of the site itself, not a return address.
     pub frame: Frame,
-    /// What may be read of its stack.
+    /// The address range of the thread's stack that may be read.
     pub bounds: (u64, u64),
     /// Whether a stdio call makes the access under the lock of its stream.
     pub is_in_stream: bool,
@@ -24,15 +24,15 @@ pub struct Place {
 pub struct State {
     pub place: Option<Place>,
     pub spin: SpinDetector,
-    /// A hash of its locals when it last spun.
+    /// A hash of the thread's local variables when it last spun.
     pub locals: Option<u64>,
-    /// A compare-exchange whose result is not known, and the value before it.
+    /// The site and address of a compare-exchange whose result is not known yet, and the value in memory before it.
     pub exchange: Option<(Site, u64, u64)>,
-    /// The address of its last atomic operation.
+    /// The address of the thread's last atomic operation.
     pub last: u64,
-    /// The value that its last locked instruction of a prebuilt library has found.
+    /// The value that the thread's last locked instruction in a prebuilt library found in memory.
     pub found: u64,
-    /// The addresses of its last read-modify-writes, the newest first.
+    /// The addresses of the thread's last read-modify-writes, the newest first.
     pub recent: [u64; RECENT],
 }
 
@@ -68,13 +68,13 @@ fn add_states(states: &mut Vec<State>, last: ThreadId) {
     states.resize(last.index() + 1, State::default());
 }
 
-/// How many further loads of the thread cannot be a spin.
+/// The number of further loads that the thread can make before the spin detector could report a spin loop.
 #[inline]
 pub fn loads_before_spin(thread: ThreadId) -> u32 {
     state(thread).spin.spare()
 }
 
-/// The thread has passed these repeated operations; `read` gives the kind and address of each, and the value that it found.
+/// Feeds a batch of repeated atomic operations to the spin detector. `read` gives the kind, the address and the found value of each.
 #[inline]
 pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
     if let Some(last) = operations.last() {
@@ -86,7 +86,8 @@ pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteK
     }
 }
 
-/// What remains to be done if some of them wrote.
+/// Accounts for the writes in a batch of repeated atomic operations: stores count as progress, and read-modify-writes become the recent
+/// ones.
 #[inline]
 pub fn passed_writes(thread: ThreadId, operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone) {
     if operations.clone().any(|(kind, ..)| kind == SiteKind::AtomicStore) {
@@ -125,12 +126,12 @@ pub fn recent_atomics(thread: ThreadId) -> (u64, [u64; 8]) {
     (state.last, state.recent)
 }
 
-/// Where the thread is at a site.
+/// The thread's current or most recent access at an instrumented site.
 pub fn place(thread: ThreadId) -> Option<Place> {
     state(thread).place
 }
 
-/// The value at an address that the program is about to access atomically (a mix of it if it is large).
+/// The value at an address that the program is about to access atomically. A 16-byte value is folded into 8 bytes.
 #[inline(always)]
 pub fn value(address: u64, len: u64) -> u64 {
     // SAFETY: the program's own instruction reads or writes these bytes next.

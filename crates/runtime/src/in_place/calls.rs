@@ -1,4 +1,4 @@
-//! What becomes of each system call in a run in place. A call that is not listed abandons the run.
+//! Decides how each system call is handled in an in-place run. A call that is not listed abandons the run, which is then redone in a fork.
 #![allow(non_upper_case_globals)]
 
 use super::Layer;
@@ -14,7 +14,7 @@ pub struct Call<'a> {
     pub stack_pointer: u64,
 }
 
-/// The way in which a call has come.
+/// The route by which a system call has reached the emulation layer.
 pub enum Caller<'a> {
     Runtime,
     Shortcut,
@@ -28,10 +28,10 @@ pub(super) unsafe fn pass(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> isize 
 }
 
 impl Layer {
-    /// Returns the result of a system call.
+    /// Emulates a system call or passes it on to the kernel, and returns its result.
     ///
     /// # Safety
-    /// As the system call.
+    /// The arguments must be valid for the system call.
     pub(super) unsafe fn emulate(&mut self, number: i64, call: Call<'_>) -> isize {
         // SAFETY: the layer is entered.
         unsafe { control() }.call = number as u32;

@@ -1,4 +1,4 @@
-//! The layer's addresses, and the way from a run back to the driver.
+//! The addresses of the emulation layer's memory, and the switch from an in-place run back to the driver that started it.
 
 use crate::base::sys;
 use crate::thread::registers::{Registers, dh_go_on};
@@ -10,7 +10,7 @@ pub const OWN: Range<u64> = 0x1300_8000_0000..0x1304_0000_0000;
 pub const CONTROL_AT: u64 = OWN.start + (1 << 30);
 pub const PAGE: u64 = 4096;
 
-/// Why a run has returned to the driver.
+/// Why an in-place run has returned control to the worker's driver.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Event {
     /// The program waits for the driver to take a snapshot.
@@ -24,7 +24,7 @@ pub enum Event {
 pub struct Control {
     pub driver: Registers,
     pub event: Event,
-    /// The number of the call that is being emulated.
+    /// The number of the system call that is being emulated.
     pub call: u32,
 }
 
@@ -42,7 +42,7 @@ pub unsafe fn control<'a>() -> &'a mut Control {
     unsafe { &mut *(CONTROL_AT as *mut Control) }
 }
 
-/// Returns to the driver for good.
+/// Ends the run and switches to the worker's driver, which receives `event`.
 pub fn leave(event: Event) -> ! {
     sys::IS_EMULATED.store(false, Relaxed);
     // SAFETY: only a worker comes here, and the callers do not go on.
@@ -57,7 +57,7 @@ pub fn leave(event: Event) -> ! {
     }
 }
 
-/// Gives up the run, because of the call that is being emulated.
+/// Abandons the in-place run, because the current system call cannot be emulated. The tool then repeats the run in a forked process.
 pub fn abandon() -> ! {
     // SAFETY: only a worker comes here.
     leave(Event::Abandoned(unsafe { control() }.call))

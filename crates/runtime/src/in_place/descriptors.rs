@@ -7,10 +7,10 @@ use arrayvec::ArrayVec;
 
 const STANDARD: usize = 3;
 const MAX_CREATED: usize = 1 << 16;
-/// A start-up that has written more than this to an output gets no snapshot.
+/// A start-up that has written this many bytes or more to stdout or stderr gets no snapshot.
 const MAX_OUTPUT: u64 = 1 << 20;
 
-/// The standard files in a snapshot.
+/// The state of the standard streams in a snapshot: the offset in stdin, and the contents of stdout and stderr.
 #[derive(Clone, Copy, Default)]
 pub struct Files {
     input_offset: u64,
@@ -19,27 +19,27 @@ pub struct Files {
 
 #[repr(C)]
 pub struct Descriptors {
-    /// The layer's own, which runs must not see.
+    /// The emulation layer's own descriptor, which runs must not see.
     hidden: i32,
-    /// The event counter that runs get for their signals, so that a snapshot can have it. It must be emptied if it was used.
+    /// The eventfd that runs use for their signals. It outlives runs, so that a snapshot can refer to it, and must be drained after use.
     pub event: i32,
     is_event_used: bool,
-    /// The run may have changed files or used the network.
+    /// Whether the run may have changed files or used the network.
     pub has_reached_outside: bool,
-    /// The run has changed its working directory.
+    /// Whether the run has changed its working directory.
     pub has_moved: bool,
-    /// A standard descriptor was closed, duplicated or changed, so that all must be opened again.
+    /// Whether a standard descriptor was closed, duplicated or changed, so that all three must be opened again.
     are_replaced: bool,
-    /// Which standard files may differ from fresh ones.
+    /// Whether each of stdin, stdout and stderr may differ from a freshly opened one.
     is_used: [bool; STANDARD],
-    /// The directory of the worker's runs, which has their outputs.
+    /// The directory that holds the stdout and stderr files of the worker's runs.
     pub directory: &'static [u8],
-    /// The path of the input. The worker of a checkpoint has none, and does not open the standard files again.
+    /// The path of the file for stdin. A worker that was forked from a checkpoint has none, and does not reopen the standard files.
     input: Option<&'static [u8]>,
     created: ArrayVec<i32, MAX_CREATED>,
 }
 
-/// Gives a descriptor a number that programs are unlikely to reach.
+/// Moves a descriptor to a high number that programs are unlikely to reach, and returns that number.
 pub fn move_aside(fd: i32) -> i32 {
     let mut limit = [0u64; 2];
     // SAFETY: the kernel fills the buffer, and the descriptor is the caller's.
@@ -73,12 +73,12 @@ impl Descriptors {
         (self.input, self.are_replaced) = (Some(input), true);
     }
 
-    /// Whether this is the layer's own descriptor.
+    /// Whether `fd` is the emulation layer's own descriptor, which runs must not see.
     pub fn is_hidden(&self, fd: i32) -> bool {
         fd == self.hidden
     }
 
-    /// The run makes a call on this descriptor.
+    /// Notes that the run makes a system call on this descriptor. Abandons the run if it is the emulation layer's own.
     pub fn uses(&mut self, fd: i32) {
         if fd == self.hidden {
             abandon();
@@ -89,7 +89,7 @@ impl Descriptors {
         }
     }
 
-    /// The run changes, duplicates or replaces a descriptor. Returns whether that can be undone.
+    /// Notes that the run changes, duplicates or replaces a descriptor. Returns whether that can be undone.
     pub fn changes(&mut self, fd: i32) -> bool {
         self.uses(fd);
         if (fd as usize) < STANDARD {
@@ -132,7 +132,8 @@ impl Descriptors {
         }
     }
 
-    /// Copies the state of the standard files, if the run has no other and has changed nothing outside.
+    /// Saves the state of the standard streams for a snapshot. `None` if the run has other descriptors open or has effects outside its
+    /// memory.
     pub fn save(&mut self, pool: &mut Pool) -> Option<Files> {
         if self.has_reached_outside
             || self.has_moved

@@ -1,4 +1,4 @@
-//! The ways into the layer: calls of the runtime, and the kernel's signals for all other system calls and for faults.
+//! The entry points of the emulation layer: direct calls from the runtime, and the kernel's signals for other system calls and faults.
 //!
 //! The flag [`IS_EMULATED`] is also the selector of syscall user dispatch. It is cleared inside the layer, whose own calls therefore
 //! reach the kernel.
@@ -58,13 +58,13 @@ global_asm!(
 );
 
 unsafe extern "C" {
-    /// Loads these registers.
+    /// Loads these registers, and so resumes the program after a system call.
     pub fn dh_resume(context: *const Context) -> !;
     pub fn dh_handler_returns();
     pub fn dh_signal_return();
 }
 
-/// Has all system calls and faults sent here from the next run on. Returns whether the kernel can do that.
+/// Arranges for all system calls and faults to reach the emulation layer from the next run on. Returns whether the kernel supports that.
 pub fn start(stack: &mut Stack, parent: i32) -> bool {
     const ARCH_SHSTK_STATUS: i32 = 0x5005;
     let stack = libc::stack_t {
@@ -130,7 +130,7 @@ extern "C" fn parent_ended() {
     IS_EMULATED.store(was_emulated, Relaxed);
 }
 
-/// A system call of the runtime. It is emulated on the layer's stack, so that it leaves nothing on the program's.
+/// Emulates a system call that the runtime itself makes. It runs on the layer's stack, so that it leaves nothing on the program's.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> isize {
     extern "C" fn emulate(number: usize, arguments: &[usize; 6], stack_pointer: u64) -> isize {
@@ -161,7 +161,7 @@ unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> 
     result
 }
 
-/// The kernel's arguments of a signal handler.
+/// The arguments that the kernel passes to a signal handler.
 pub struct Trap<'a> {
     pub info: &'a mut siginfo_t,
     pub context: &'a mut ucontext_t,

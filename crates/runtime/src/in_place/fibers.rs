@@ -20,28 +20,28 @@ const THREAD: u64 = (libc::CLONE_VM
     | libc::CLONE_PARENT_SETTID
     | libc::CLONE_CHILD_CLEARTID) as u64;
 
-/// The index of a fiber while it lives.
+/// The index of a fiber's slot. It may be reused once the fiber has ended.
 pub type FiberId = u32;
 const MAIN: FiberId = 0;
 const NONE: FiberId = u32::MAX;
 
-/// What the kernel would keep of a thread.
+/// An emulated thread, with the state that the kernel would keep for a real one.
 #[derive(Clone, Copy)]
 pub(super) struct Fiber {
     pub registers: Registers,
     pub id: i32,
     pub mask: u64,
-    /// The signals that it has sent to itself while they were blocked.
+    /// The signals that the thread has sent to itself while they were blocked.
     pub pending: u64,
     pub signal_stack: libc::stack_t,
     pub name: [u8; 16],
-    /// The word that is cleared when it ends.
+    /// The address of the thread ID word that is cleared when the thread ends.
     pub id_word: *mut i32,
 }
 
 struct Slot {
     fiber: Fiber,
-    /// The registers with which it returns from `clone`, and the frame that loads them.
+    /// The registers with which the new thread returns from `clone`, and the stack frame that loads them.
     first: (Context, [u64; 8]),
     vectors: [u8; 3200],
 }
@@ -53,14 +53,14 @@ pub(super) struct Fibers {
     expected: FiberId,
     /// The fiber that goes on when the running one has ended.
     successor: FiberId,
-    /// How many fibers this run has created, and how many slots it has used.
+    /// The number of fibers that this run has created. The field `used` is the number of slots that it has used.
     created: i32,
     used: u32,
     free: ArrayVec<FiberId, MAX_FIBERS>,
     slots: [Slot; MAX_FIBERS],
 }
 
-/// What `clone` and `clone3` are told of a new thread.
+/// The arguments of `clone` or `clone3` that describe a new thread.
 pub(super) struct NewThread {
     pub flags: u64,
     pub stack_top: u64,
@@ -96,7 +96,7 @@ impl Fibers {
         }
     }
 
-    /// Leaves only this main fiber.
+    /// Discards all fibers, and makes `main` the only one.
     pub fn reset(&mut self, main: Fiber) {
         (self.running, self.expected, self.successor) = (MAIN, NONE, NONE);
         (self.created, self.used) = (0, 1);
@@ -121,15 +121,15 @@ impl Fibers {
         self.created > 0
     }
 
-    /// Whether a thread with this id lives.
+    /// Whether a live emulated thread has this thread ID.
     pub fn exists(&self, id: i32) -> bool {
         id > 0 && self.slots[..self.used as usize].iter().any(|slot| slot.fiber.id == id)
     }
 
-    /// Emulates `clone`. A thread that the scheduler does not expect would have to run by itself.
+    /// Emulates `clone`. Abandons the run for a thread that the scheduler does not expect, since that would have to run by itself.
     ///
     /// # Safety
-    /// As the system call.
+    /// The arguments must be valid for the system call.
     pub unsafe fn create(&mut self, new: &NewThread, trap: &Trap<'_>) -> isize {
         let child = core::mem::replace(&mut self.expected, NONE);
         if child == NONE || new.flags != THREAD {
@@ -212,7 +212,7 @@ pub fn creating<T>(create: impl FnOnce() -> T) -> (T, FiberId) {
     (result, id)
 }
 
-/// Runs another fiber until one switches back. In the middle of a statement, the vector registers are kept too.
+/// Runs another fiber until one switches back. If `is_in_statement` is set, the vector registers are preserved too.
 #[inline]
 pub fn switch(to: FiberId, is_in_statement: bool) {
     // SAFETY: a run is going on, and the registers of all other fibers are saved.
@@ -227,7 +227,7 @@ pub fn switch(to: FiberId, is_in_statement: bool) {
     }
 }
 
-/// The running fiber is about to end, and this one goes on then.
+/// Names the fiber that continues once the running fiber, which is about to end, has exited.
 pub fn hand_over(to: FiberId) {
     // SAFETY: a run is going on, and the layer is not entered.
     unsafe { layer().fibers.successor = to };

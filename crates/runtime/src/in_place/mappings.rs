@@ -27,14 +27,14 @@ const PLACEMENTS: usize = 1 << 10;
 /// Where the contents of a mapping come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// A run has mapped private zeroes.
+    /// Private anonymous memory that a run has mapped.
     Anonymous,
     /// A run has mapped a file or shared memory. It is unmapped when the run ends.
     File,
-    /// The worker began with it.
+    /// Anonymous memory that the worker already had when it started.
     OriginalAnonymous,
     OriginalFile,
-    /// The same, but it is not restored: it is shared, unused, or the layer's own.
+    /// Memory that the worker had when it started, but that is not restored: it is shared, unused, or the emulation layer's own.
     Kept,
 }
 
@@ -64,19 +64,19 @@ struct Layout {
 
 #[repr(C)]
 pub struct AddressSpace {
-    /// From then on, the kernel has what the run wants, and answers all calls.
+    /// Whether the worker can no longer be restored. From then on the kernel's mappings are the run's, and calls go to the kernel.
     is_spent: bool,
     has_wide_vectors: bool,
-    /// The program break, and its value when the worker began.
+    /// The current program break. The field `first_heap_end` is its value when the worker started.
     heap_end: u64,
     first_heap_end: u64,
-    /// The hashes of requests in their layouts, and the addresses that the kernel has chosen.
+    /// A cache of where the kernel puts mappings: a hash of an `mmap` request and the layout at the time, and the chosen address.
     placements: [(u64, u64); PLACEMENTS],
     wanted: Ranges<Area>,
     actual: Ranges<Area>,
-    /// The original memory whose contents are kept.
+    /// The ranges of the worker's initial memory whose contents are saved, so that they can be restored.
     tracked: Ranges<()>,
-    /// The memory that this run has made inaccessible after it could use it.
+    /// The memory that was accessible to this run, and that the run has then made inaccessible.
     revoked: Ranges<()>,
     pub pages: Pages,
 }
@@ -92,7 +92,7 @@ fn set<T: Copy + Eq>(ranges: &mut Ranges<T>, range: Range<u64>, value: Option<T>
     }
 }
 
-/// The pages of a call's range, unless the kernel would refuse it.
+/// The page-aligned range of a system call's address and length. `None` if the kernel would reject them.
 fn pages_of(address: usize, len: usize) -> Option<Range<u64>> {
     let end = (address as u64).checked_add((len as u64).checked_next_multiple_of(PAGE)?)?;
     ((address as u64).is_multiple_of(PAGE) && len > 0 && end <= ALL.end).then_some(address as u64..end)
@@ -103,8 +103,8 @@ fn common<T>(piece: &Piece<T>, range: &Range<u64>) -> Range<u64> {
 }
 
 impl AddressSpace {
-    /// Reads the mappings of the process. Where written pages cannot be found, the worker is spent from the start, and its one
-    /// run only gains the fibers.
+    /// Reads the mappings of the process. If this system cannot report written pages, the worker cannot be restored: it makes one run,
+    /// which benefits only from running threads as fibers.
     pub fn start(&mut self, server: i32) -> bool {
         // SAFETY: asks for the end of the heap.
         self.heap_end = unsafe { sys!(libc::SYS_brk, 0usize) } as u64;
@@ -134,12 +134,12 @@ impl AddressSpace {
         self.is_spent || self.pages.has_overflowed
     }
 
-    /// Whether a reset could change a part of this original range.
+    /// Whether restoring a snapshot could change a part of this range of the worker's initial memory.
     pub fn is_restored(&self, range: &Range<u64>) -> bool {
         !self.tracked.overlapping(range).is_empty()
     }
 
-    /// Gives up restoring this worker.
+    /// Gives up restoring this worker, so that it ends after the current run.
     pub fn spend(&mut self) {
         if !self.is_spent {
             self.remove_leftovers();
@@ -155,7 +155,7 @@ impl AddressSpace {
         piece.filter(|_| !self.is_spent).map(|piece| piece.start..piece.end)
     }
 
-    /// Emulates a call that changes mappings. If it cannot be undone, the worker is spent and the result is none.
+    /// Emulates a system call that changes mappings. If the call cannot be undone, gives up restoring the worker and returns `None`.
     pub fn emulate(&mut self, number: i64, arguments: [usize; 6], is_from_library: bool) -> Option<isize> {
         let [address, len, third, ..] = arguments;
         if self.wanted.pieces().len().max(self.actual.pieces().len()) > CAPACITY / 2 {
@@ -184,8 +184,8 @@ impl AddressSpace {
             .any(|piece| piece.value.is_original())
     }
 
-    /// Makes the kernel's mappings in a range what the run wants. Unless it is to be `exact`, leftovers stay, and inaccessible
-    /// memory need not be mapped.
+    /// Makes the kernel's mappings in a range match those that the run has requested. Unless `is_exact` is set, mappings left from earlier
+    /// runs stay, and inaccessible memory need not be mapped.
     fn apply(&mut self, mut range: Range<u64>, is_exact: bool) {
         while !range.is_empty() {
             let ((wanted, wanted_end), (actual, actual_end)) =
@@ -225,21 +225,22 @@ impl AddressSpace {
         set(&mut self.actual, range, area);
     }
 
-    /// Leaves the kernel with just the mappings of this run.
+    /// Unmaps what earlier runs have left, so that the kernel has exactly the mappings of this run.
     pub fn remove_leftovers(&mut self) {
         if !self.is_spent {
             self.apply(ALL, true);
         }
     }
 
-    /// The kernel has made a mapping that replaces all in its range, or has removed one.
+    /// Records that the kernel has replaced everything in a range by the mapping `area`, or with `None` has unmapped it.
     fn note(&mut self, range: Range<u64>, area: Option<Area>) {
         self.pages.forget(&range);
         set(&mut self.actual, range.clone(), area);
         set(&mut self.wanted, range, area);
     }
 
-    /// Emulates `mmap`. The C library reserves memory only to protect a part of it at once, so that call does the work.
+    /// Emulates `mmap`. The C library reserves inaccessible memory only to `mprotect` a part of it at once, so the mapping waits for that
+    /// call.
     fn map(&mut self, arguments: [usize; 6], is_from_library: bool) -> Option<isize> {
         const USUAL: i32 =
             MAP_FIXED | MAP_FIXED_NOREPLACE | MAP_NORESERVE | libc::MAP_STACK | libc::MAP_POPULATE | libc::MAP_32BIT;
@@ -387,7 +388,7 @@ impl AddressSpace {
         Some(result)
     }
 
-    /// Emulates `brk`, also in a spent worker, since the kernel's own break stays where it was.
+    /// Emulates `brk`, even in a worker that is no longer restored, since the kernel's own break has stayed where it was.
     fn move_break(&mut self, to: u64) -> u64 {
         let (old, new) = (
             self.heap_end.next_multiple_of(PAGE),

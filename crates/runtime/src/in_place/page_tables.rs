@@ -1,4 +1,4 @@
-//! What the kernel tells of the worker's pages.
+//! Queries the kernel about the worker's pages: which have private memory, and how many page faults there were.
 
 use super::control::{PAGE, abandon};
 use crate::base::sys::sys;
@@ -54,7 +54,7 @@ fn scan(pagemap: i32, mut range: Range<u64>, mut each: impl FnMut(Range<u64>)) -
     true
 }
 
-/// The worker's page faults so far.
+/// The number of page faults of the worker so far.
 pub fn faults() -> i64 {
     // SAFETY: the kernel fills a structure for which zeroes are valid.
     unsafe {
@@ -81,7 +81,7 @@ impl PageTables {
         PageTables(super::descriptors::move_aside(file as i32))
     }
 
-    /// Whether they show that the page of this address, which has been written, has private memory.
+    /// Tests that page table scans work: whether they report private memory for the page of this address, which has been written.
     pub fn show(self, address: u64) -> bool {
         let (page, mut is_found) = (address & !(PAGE - 1), false);
         scan(self.0, page..page + PAGE, |_| is_found = true) && is_found
@@ -94,7 +94,7 @@ impl PageTables {
         }
     }
 
-    /// Calls `each` with the pages of a private range that the server does not have too.
+    /// Calls `each` with the address of every page in a private range that is not shared with the fork server.
     pub fn each_exclusive(self, range: Range<u64>, mut each: impl FnMut(u64)) {
         const CHUNK: usize = 256;
         const EXCLUSIVE_OR_SWAPPED: u64 = 1 << 56 | 1 << 62;

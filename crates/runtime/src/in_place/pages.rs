@@ -1,4 +1,4 @@
-//! Finds the pages that runs have written, and keeps what they held at first.
+//! Finds the pages that in-place runs have written, and keeps their initial contents.
 //!
 //! A worker is a fork, so its first write to any page is a fault that the kernel counts. The page tables are searched only if that
 //! count has risen. A page that was ever written stays in the list of *written* pages, and is compared at every reset.
@@ -12,24 +12,24 @@ use arrayvec::{ArrayString, ArrayVec};
 use core::fmt::Write;
 use core::ops::Range;
 
-/// A run that writes more pages than this spends its worker.
+/// The maximum number of written pages. If runs write more, the worker is not restored and ends after the run.
 const MAX_WRITTEN: usize = 1 << 14;
-/// A worker that begins with more pages than this makes only one run, since it would need them twice.
+/// A worker that starts with more pages than this makes only one run, since it would need a second copy of them.
 pub const MAX_FIRST_PAGES: u64 = 1 << 15;
 const MAX_ORIGINALS: usize = 1 << 17;
 /// Comparing this many unchanged pages costs about as much as a new worker.
 const MAX_WASTE: usize = 1 << 16;
-/// So many unchanged pages are usual in a reset, and a new worker would soon have them too.
+/// The number of unchanged pages per restore that does not count as waste, since a new worker would soon have as many.
 const USUAL_WASTE: usize = 512;
-/// The kernel zeroes a range with more written pages. An allocator may discard it again and again, and only the kernel knows which
-/// pages were used in between.
+/// A range with more written pages than this is zeroed by the kernel instead of directly. An allocator may discard it again and again, and
+/// only the kernel knows which pages were used in between.
 const MAX_ZEROED: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(C, align(4096))]
 pub struct Contents(pub [[u64; 8]; 64]);
 
-/// A page, and what it is to hold.
+/// The address of a page, and the contents to which it is restored.
 #[derive(Clone, Copy)]
 pub struct Page {
     pub address: u64,
@@ -37,7 +37,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// What it holds now.
+    /// The current contents of the page in memory.
     ///
     /// # Safety
     /// The page is readable.
@@ -47,7 +47,7 @@ impl Page {
     }
 }
 
-/// The pages of an ascending list that lie in a range.
+/// The index range of the pages in a sorted list that lie in an address range.
 fn within(pages: &[Page], range: &Range<u64>) -> Range<usize> {
     let index = |address: u64| pages.partition_point(|page| page.address < address);
     index(range.start)..index(range.end)
@@ -66,15 +66,15 @@ pub struct Pages {
     zeroes: Contents,
     pub tables: PageTables,
     server: i32,
-    /// The count of faults at the last search, with those that are explained since.
+    /// The page fault count at the last search of the page tables, plus the faults that have been accounted for since.
     faults: i64,
     waste: usize,
-    /// No page that is zeroed now can be missing from the list.
+    /// Whether the list of written pages is known to be complete for the ranges being zeroed, so that `zero` need not check for faults.
     pub is_current: bool,
-    /// A written page did not fit into the list.
+    /// Whether a written page did not fit into the list of written pages.
     pub has_overflowed: bool,
     pool: Pool,
-    /// The code whose original pages are fetched from the server once they are written.
+    /// The code ranges whose original pages are not copied in advance, but read from the fork server once they are written.
     code: Ranges<()>,
     /// The written pages with their original contents, ascending.
     written: ArrayVec<Page, MAX_WRITTEN>,
@@ -87,7 +87,7 @@ pub fn addresses(range: Range<u64>) -> impl Iterator<Item = u64> {
 }
 
 impl Pages {
-    /// Returns whether written pages can be found on this system.
+    /// Prepares to track written pages. Returns whether they can be found on this system.
     pub fn start(&mut self, server: i32) -> bool {
         (self.tables, self.server, self.pool) = (PageTables::open(), server, Pool::new(0));
         // SAFETY: no pointers. A huge page could replace small ones without a fault.
@@ -107,7 +107,7 @@ impl Pages {
         !within(&self.written, range).is_empty()
     }
 
-    /// Reads a page of the server. Returns whether that is allowed.
+    /// Reads a page from the fork server's memory. Returns whether that succeeded.
     fn fetch(&self, address: u64, into: *mut Contents) -> bool {
         let mut path = ArrayString::<32>::new();
         let _ = write!(path, "/proc/{}/mem\0", self.server);
@@ -153,7 +153,8 @@ impl Pages {
             .unwrap_or_else(|_| abandon());
     }
 
-    /// Keeps the contents of a readable range that no run has written yet. Code can be very large, and runs patch few of its pages.
+    /// Saves the contents of a readable range that no run has written yet. Code is saved lazily: it can be very large, and runs patch few
+    /// pages.
     pub fn keep_originals(&mut self, range: Range<u64>, is_file: bool, is_code: bool) {
         let (tables, mut sample) = (self.tables, self.zeroes);
         if is_file && is_code && self.fetch(range.start, &mut sample) && self.code.set(range.clone(), Some(())) {
@@ -169,19 +170,19 @@ impl Pages {
         }
     }
 
-    /// Call this after some calls of `keep_originals`.
+    /// Seals and sorts the saved original pages. Must be called after a series of `keep_originals` calls.
     pub fn seal_originals(&mut self) {
         self.pool.seal();
         self.originals.sort_unstable_by_key(|page| page.address);
     }
 
-    /// Whether a page may have been written that is not in the list.
+    /// Whether there were page faults since the last search, so that a written page may be missing from the list.
     pub fn has_faulted(&self) -> bool {
         faults() != self.faults
     }
 
-    /// Adds the written pages of the ranges that runs have `mapped`, and of the `original` ones. Each new page has cost a fault, so the
-    /// search ends when all faults are explained. That is not true of a page that the server had too.
+    /// Updates the list of written pages from the ranges that runs have `mapped`, and from the worker's `original` ones. Each newly written
+    /// page has cost a fault, so the search ends once all faults are explained. That does not hold for a page that the fork server had too.
     pub fn refresh(&mut self, mapped: impl Iterator<Item = Range<u64>>, original: impl Iterator<Item = Range<u64>>) {
         let (count, known) = (faults(), self.written.len());
         if count == self.faults {
@@ -204,12 +205,12 @@ impl Pages {
         }
     }
 
-    /// The next refresh must search, since pages have moved without a fault.
+    /// Forces the next `refresh` to search the page tables, because pages have moved without a fault.
     pub fn doubt(&mut self) {
         self.faults = i64::MIN / 2;
     }
 
-    /// Adds the written pages of a range.
+    /// Searches the page tables of a range, and adds its written pages to the list.
     pub fn find_written(&mut self, range: Range<u64>) {
         let (tables, known) = (self.tables, self.written.len());
         tables.each_private(range, |range| {
@@ -224,7 +225,7 @@ impl Pages {
         self.sort(known);
     }
 
-    /// Appends a page unless the first `known` pages have it.
+    /// Appends a page to the list of written pages, unless it is among the first `known` entries, which are sorted.
     fn push(&mut self, address: u64, known: usize) {
         if find(&self.written[..known], address).is_none() {
             let page = self.original(address);
@@ -238,7 +239,7 @@ impl Pages {
         }
     }
 
-    /// These pages are about to be written.
+    /// Adds pages that are about to be written to the list of written pages.
     pub fn add(&mut self, pages: &[Page]) {
         let known = self.written.len();
         pages.iter().for_each(|page| self.push(page.address, known));
@@ -271,12 +272,12 @@ impl Pages {
         !self.has_overflowed
     }
 
-    /// The kernel has dropped the pages of a range that has no originals.
+    /// Removes a range from the list of written pages after the kernel has dropped them. The range must have no saved original contents.
     pub fn forget(&mut self, range: &Range<u64>) {
         self.written.drain(within(&self.written, range));
     }
 
-    /// A reset has found this many pages unchanged.
+    /// Notes that a restore compared this many pages and found them unchanged, which counts towards replacing the worker.
     pub fn note_unchanged(&mut self, count: usize) {
         self.waste += count.saturating_sub(USUAL_WASTE);
     }

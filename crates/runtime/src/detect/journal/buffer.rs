@@ -1,4 +1,4 @@
-//! The journal itself, which assembly and a signal handler use too.
+//! The buffer of the journal, which logs uncontended lock operations for later accounting. Assembly and a signal handler use it too.
 
 use crate::base::held::{Held, Shared};
 use core::cell::Cell;
@@ -6,64 +6,64 @@ use core::mem::offset_of;
 use core::sync::atomic::AtomicU64;
 use core::sync::atomic::Ordering::{Relaxed, SeqCst};
 
-/// Words noted at once: two of a lock taken (its address and [`super::Passed::Taken`]'s place), one of a lock given back
-/// (the complement of its address).
+/// The capacity of the journal in words. An acquisition takes two (the lock's address and the location in [`super::Passed::Taken`]), and a
+/// release takes one (the complement of the address).
 pub const CAPACITY: usize = 512;
-/// No thread's record.
+/// The value of `Journal::thread` when no thread may use the journal. It is not the address of any thread's record.
 pub const NOBODY: u64 = 1;
 
-/// What an event means to the checks of this run.
+/// The state of this run's race checks that a lock operation in the journal must update at once.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Checks {
-    /// There are none.
+    /// The run makes no race checks.
     None,
-    /// Run 1: they compare with the context.
+    /// The first detection run, whose checks compare shadow cells with the running thread's context.
     Context,
-    /// Run 2: repetitions are told by the moment's number.
+    /// The second detection run, whose checks recognise repeated accesses by the number of the thread's current clock and lockset state.
     Moment,
 }
 
-/// See the module.
+/// A log of the lock operations that the running thread made without a scheduling decision. They are accounted for later, in order.
 #[repr(C)]
 pub struct Journal {
-    /// Record of the thread that may pass points: the running one, or [`NOBODY`].
+    /// The address of the record of the thread that may use the journal: the running thread, or [`NOBODY`].
     pub thread: Cell<u64>,
-    /// Where the next word goes.
+    /// The position at which the next word is written.
     pub next: Cell<*mut u64>,
-    /// Locks may be passed while `next` is below this; null since a signal came.
+    /// Lock operations may be logged while `next` is below this address. The arrival of a signal sets it to 0.
     pub(super) limit: AtomicU64,
-    /// The same where a lock needs nothing but its words.
+    /// Like `limit`, for the fastest path, which only appends words. It is 0 if a lock operation needs any other work.
     pub(super) plain_limit: AtomicU64,
-    /// Whether the policy counts these points (there are other threads).
+    /// Whether the scheduling policy counts the logged operations as scheduling points. It does if there are other threads.
     pub(super) counted: Cell<bool>,
-    /// Whether the order of locks is noted.
+    /// Whether the run records the order in which locks are acquired.
     pub ordered: Cell<bool>,
     pub(super) checks: Cell<Checks>,
-    /// Lock and count of a mutex of the default kind that the thread holds.
+    /// The lock and count fields of a default glibc mutex while the thread holds it.
     pub(super) held: Cell<u64>,
-    /// The owner's number, as in a mutex, with its users.
+    /// The owner and user-count fields of a glibc mutex while the thread holds it.
     pub(super) owner: Cell<u64>,
     pub(super) epoch: Cell<u32>,
     pub(super) version: Cell<u32>,
     pub(super) words: Held<[u64; CAPACITY]>,
 }
 
-/// Offsets for stubs and entries.
+/// The offset of `Journal::thread`, for assembly stubs and entry code.
 pub const THREAD_AT: usize = offset_of!(Journal, thread);
 
-/// See [`THREAD_AT`].
+/// The offset of `Journal::next`, for assembly stubs and entry code.
 pub const NEXT_AT: usize = offset_of!(Journal, next);
 
-/// See [`THREAD_AT`].
+/// The offset of `Journal::plain_limit`, for assembly stubs and entry code.
 pub const PLAIN_LIMIT_AT: usize = offset_of!(Journal, plain_limit);
 
-/// See [`THREAD_AT`].
+/// The offset of `Journal::held`, for assembly stubs and entry code.
 pub const HELD_AT: usize = offset_of!(Journal, held);
 
-/// See [`THREAD_AT`].
+/// The offset of `Journal::owner`, for assembly stubs and entry code.
 pub const OWNER_AT: usize = offset_of!(Journal, owner);
 
-/// The journal.
+/// The process's log of lock operations that were made without a scheduling decision.
 pub static JOURNAL: Shared<Journal> = Shared(Journal {
     thread: Cell::new(NOBODY),
     next: Cell::new(core::ptr::null_mut()),
@@ -79,14 +79,14 @@ pub static JOURNAL: Shared<Journal> = Shared(Journal {
     words: Held::new([0; CAPACITY]),
 });
 
-/// A signal came: no lock is passed until it was looked at. Called by whichever thread the signal hits.
+/// Disables the journal's fast paths for locks until a signal that has arrived is examined. Called by whichever thread receives the signal.
 pub fn signal_came() {
     let journal = &*JOURNAL;
     journal.limit.store(0, Relaxed);
     journal.plain_limit.store(0, SeqCst);
 }
 
-/// Locks are passed by the entry code no more until the journal is opened again.
+/// Disables the entry code's fast path for locks until the journal is opened again.
 pub fn no_plain() {
     JOURNAL.plain_limit.store(0, SeqCst);
 }

@@ -1,4 +1,4 @@
-//! Reports the locks in a journal to the scheduler and the detectors, in their order.
+//! Reports the lock operations that the journal has logged to the scheduler and the detectors, in their order.
 
 use crate::base::held::Shared;
 use crate::detect::journal::{Passed as Point, Points};
@@ -10,14 +10,14 @@ use deadheat_detect::LockId;
 use deadheat_model::{LockMode, ObjectKind};
 use deadheat_wire::plan::Spot;
 
-/// Slots of the cache of locks passed.
+/// The number of slots in the cache of recently logged locks.
 const PASSED: usize = 4096;
 
-/// A lock passed lately: what there is to know of it.
+/// A cache entry that maps the address of a recently logged lock to its ID in the detector.
 #[derive(Clone, Copy)]
 pub struct Passed {
     address: u64,
-    /// The detector's number of it.
+    /// The detector's ID for the lock.
     lock: LockId,
 }
 
@@ -35,7 +35,7 @@ pub fn slot(address: u64) -> &'static Cell<Passed> {
     &PASSED_LATELY[(address >> 3 ^ address >> 15) as usize % PASSED]
 }
 
-/// The lock at this address is gone.
+/// Removes a lock that no longer exists from the cache of lock IDs.
 pub fn forget(address: u64) {
     let passed = slot(address);
     if passed.get().address == address {
@@ -43,7 +43,7 @@ pub fn forget(address: u64) {
     }
 }
 
-/// Makes up for points passed, in their order.
+/// Applies the lock operations that `t` logged in the journal to the scheduler and the detectors, in their order.
 pub fn account(t: &Thread, passed: Points) {
     const MUTEX: ObjectKind = ObjectKind::Mutex;
     let s = scheduler();

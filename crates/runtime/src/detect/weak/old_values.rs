@@ -1,8 +1,8 @@
-//! Makes an atomic operation on an old value, once that is chosen.
+//! Executes an atomic operation on an old value, once the run has chosen that weak behaviour.
 //!
-//! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
-//! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
-//! the newest one. A read-modify-write that overtakes needs both.
+//! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest one is put
+//! back by the hook right after it. No other thread runs in between. The same hook undoes a store that *overtakes* the newest one, that is,
+//! comes before it in modification order. A read-modify-write that overtakes needs both.
 
 use super::{HAS_REFUSED, HAS_REFUSED_EXCHANGE, Implied, Kind, OVERTAKING_VALUE, State, may_be_stale, scripted, write};
 use crate::detect::clocks;
@@ -17,7 +17,7 @@ use deadheat_wire::weak::Choices;
 
 /// A thread reads one location stale at most this many times in a row, so that a spin loop sees the store.
 const MAX_IN_A_ROW: u8 = 2;
-/// Thread-local variables lie this far below a thread's descriptor at most.
+/// The maximum distance in bytes of a thread's thread-local variables below its pthread descriptor.
 const THREAD_LOCALS: u64 = 1 << 20;
 
 impl State {
@@ -74,8 +74,8 @@ impl State {
         is_dummy.then_some(Implied::Dummy)
     }
 
-    /// Whether an update of this variable counts as a fence. Only the exhaustive search knows that a variable will be shared later
-    /// in the run. It records that as a choice, so that a replay agrees.
+    /// Whether this is a dummy variable, whose update counts as a fence. Only the exhaustive search knows that a variable will be shared
+    /// later in the run. It records that as a choice, so that a replay agrees.
     fn is_dummy(&mut self, clocks: &HappensBefore, thread: ThreadId, address: u64) -> bool {
         let seems_dummy = clocks.is_scratch(thread, address);
         let is_scripted = self.plan.choices == Choices::Scripted;
@@ -89,7 +89,8 @@ impl State {
         }
     }
 
-    /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
+    /// Whether the address is a static variable, or a local or thread-local one of this thread. A heap word is never a dummy used as a
+    /// fence.
     fn is_variable(&self, thread: ThreadId, address: u64) -> bool {
         let is_own = |t: &Thread| {
             (t.stack.get().0..t.stack.get().1).contains(&address)
@@ -106,7 +107,7 @@ impl State {
         }
     }
 
-    /// Decides about a store or an update.
+    /// Decides whether a store or an update is placed before earlier stores in modification order, and if so applies that.
     fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &mut AtomicEvent) {
         let overtakable = clocks.overtakable(thread, store);
         let most = Some(self.allowed(overtakable)).filter(|most| *most > 0);
@@ -115,14 +116,14 @@ impl State {
         }
     }
 
-    /// Takes back the last choice, which the model does not allow after all.
+    /// Takes back the last choice, which the memory model does not allow after all. Always returns false.
     fn refuse(&mut self) -> bool {
         self.run.choices.pop();
         HAS_REFUSED.set(true);
         false
     }
 
-    /// Lets a write overtake `age` stores. Returns false if it may not.
+    /// Places a write before the newest `age` stores in modification order. Returns false if the memory model forbids that.
     fn overtake(&mut self, clocks: &mut HappensBefore, store: &mut AtomicEvent, age: u8, limit: Missable) -> bool {
         let (is_allowed, age) = (age <= self.allowed(limit), usize::from(age));
         let older = clocks.older(store.address, age).filter(|_| is_allowed);
@@ -140,7 +141,8 @@ impl State {
         true
     }
 
-    /// Decides about a compare-exchange. On an old value it is a stale load if it fails, and overtakes if it succeeds.
+    /// Decides whether a compare-exchange sees an old value. If it then fails it is a stale load; if it succeeds it precedes the newer
+    /// stores.
     fn exchange(&mut self, clocks: &mut HappensBefore, thread: ThreadId, exchange: &mut AtomicEvent, fails: bool) {
         let update = AtomicEvent {
             kind: AtomicKind::Update,
@@ -172,7 +174,7 @@ impl State {
         }
     }
 
-    /// The value of an overtaking store is known once it has executed.
+    /// Reads and records the value of a store that was placed before newer ones. The value is known only once the store has executed.
     #[cold]
     pub(super) fn stored(&mut self, address: u64, size: usize) {
         let mut bytes = [0; 8];
@@ -196,7 +198,7 @@ impl State {
         }
     }
 
-    /// Decides how many stores a read misses.
+    /// Decides how many of the newest stores a read misses, up to `most`. `None` if it reads the newest value.
     fn choose_stale(&mut self, thread: ThreadId, address: u64, most: u8) -> Option<u8> {
         let stale = &mut self.of(thread).stale;
         let known = stale.iter().position(|(at, _)| *at == address);

@@ -7,12 +7,12 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// A queue with more blocks or bytes than this releases its oldest.
+/// A queue with more than `BLOCKS` blocks or `BYTES` bytes releases its oldest block.
 const BLOCKS: usize = 1024;
 const BYTES: u64 = 4 << 20;
-/// Usable bytes of the largest block in a single queue.
+/// The usable size of the largest block that is quarantined when there is a single queue.
 pub const LARGEST: u64 = 64 << 10;
-/// The same with size classes. glibc unmaps larger blocks, so a use of one faults.
+/// The usable size of the largest block that is quarantined with size classes. glibc unmaps larger blocks, so a use of one faults.
 const LARGEST_BY_SIZE: u64 = 32 << 20;
 
 /// A block in quarantine.
@@ -20,9 +20,9 @@ const LARGEST_BY_SIZE: u64 = 32 << 20;
 pub struct Kept {
     pub start: u64,
     pub end: u64,
-    /// The blocks that were kept before it, modulo 2^16.
+    /// The number of blocks that were quarantined before this one, modulo 2^16.
     pub number: u16,
-    /// Its bytes that are flagged in the shadow memory.
+    /// The number of the block's bytes that are flagged in shadow memory.
     pub flagged: u32,
 }
 
@@ -38,13 +38,13 @@ struct Queue {
     bytes: u64,
 }
 
-/// See the module.
+/// The freed blocks in quarantine, oldest first: in a single queue, or in one queue for each size class.
 pub struct Queues {
     pub by_size: bool,
     queues: Vec<Queue>,
 }
 
-/// Steps of 16 bytes up to a kilobyte, then four steps for each doubling.
+/// The size class of a block. Classes are 16 bytes wide up to a kilobyte, and then there are four for each doubling.
 fn size_class(len: u64) -> usize {
     match len {
         0..1024 => (len / 16) as usize,
@@ -60,7 +60,7 @@ impl Queues {
         }
     }
 
-    /// Whether a block of this size is kept.
+    /// Whether a freed block of this size is quarantined.
     pub fn takes(&self, len: u64) -> bool {
         (1..=if self.by_size { LARGEST_BY_SIZE } else { LARGEST }).contains(&len)
     }
@@ -88,7 +88,7 @@ impl Queues {
         Some(oldest)
     }
 
-    /// The block with this number, unless several have it.
+    /// The quarantined block with this sequence number. `None` if no block or several have it.
     pub fn numbered(&self, number: u16) -> Option<Kept> {
         let all = self.queues.iter().flat_map(|queue| &queue.blocks);
         let mut matching = all.filter(|block| block.number == number);

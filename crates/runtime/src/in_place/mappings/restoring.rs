@@ -15,11 +15,11 @@ use libc::{PROT_READ, PROT_WRITE};
 #[derive(Clone, Copy, Default)]
 pub struct Memory {
     layout: Layout,
-    /// The pages that differ from their originals, ascending.
+    /// The pages that differ from the worker's initial contents, in ascending order of address.
     pages: &'static [Page],
 }
 
-/// A bit for each line of 64 bytes that differs.
+/// Compares two pages, and returns a mask with a bit for each 64-byte line that differs.
 fn changed_lines(a: &Contents, b: &Contents, has_wide_vectors: bool) -> u64 {
     #[target_feature(enable = "avx2")]
     fn with_wide_vectors(a: &Contents, b: &Contents) -> u64 {
@@ -42,19 +42,19 @@ fn changed_lines(a: &Contents, b: &Contents, has_wide_vectors: bool) -> u64 {
         .rfold(0, |lines, pair| lines << 1 | u64::from(differs(pair)))
 }
 
-/// The ranges that runs have mapped and can have written.
+/// The anonymous ranges that runs have mapped and may have written.
 fn mapped(actual: &[Piece<Area>]) -> impl Iterator<Item = Range<u64>> {
     let anonymous = actual.iter().filter(|piece| piece.value.kind == Kind::Anonymous);
     anonymous.map(|piece| piece.start..piece.end)
 }
 
-/// The other ranges that they can have written.
+/// The ranges of the worker's initial memory that runs may have written.
 fn original(tracked: &[Piece<()>]) -> impl Iterator<Item = Range<u64>> {
     tracked.iter().map(|piece| piece.start..piece.end)
 }
 
 impl AddressSpace {
-    /// Keeps the contents of the original memory in a range that is writable from now on.
+    /// Saves the contents of the worker's initial memory in a range that is writable from now on, so that they can be restored.
     pub(super) fn track(&mut self, range: Range<u64>) {
         let mut has_kept = false;
         for piece in self.wanted.overlapping(&range) {
@@ -83,7 +83,8 @@ impl AddressSpace {
         }
     }
 
-    /// Keeps all writable memory. The main thread's stack holds this address, and grows without a call.
+    /// Takes the first snapshot, of all writable memory. `on_stack` is an address in the main thread's stack, which grows without a system
+    /// call.
     pub fn save_original(&mut self, on_stack: u64, pool: &mut Pool) -> Memory {
         let mut bytes = 0;
         for piece in self.wanted.pieces().iter().filter(|_| !self.is_spent) {
@@ -128,7 +129,7 @@ impl AddressSpace {
         }
     }
 
-    /// Gives the kernel's mapping at an address more permissions, if it lacks them.
+    /// Adds the permissions `more` to the kernel's mapping at an address, if it lacks them.
     fn permit(&mut self, address: u64, more: i32) {
         if let Some(piece) = self.actual.overlapping(&(address..address + 1)).first()
             && piece.value.protection & more != more
@@ -161,7 +162,7 @@ impl AddressSpace {
         }
     }
 
-    /// Copies what the paused run has changed, if that can be restored. Pages that are still those of its `parent` are not copied again.
+    /// Saves the memory that the paused run has changed, if it can be restored. Pages that equal those of the `parent` snapshot are shared.
     pub fn save(&mut self, pool: &mut Pool, parent: &Memory) -> Option<Memory> {
         if self.is_spent || self.wanted.pieces().iter().any(|piece| piece.value.kind == Kind::File) {
             return None;
@@ -198,7 +199,7 @@ impl AddressSpace {
         (!self.is_spent() && self.revoked.pieces().is_empty()).then_some(memory)
     }
 
-    /// Makes the memory that of a snapshot. The run before has been concluded.
+    /// Restores the memory of a snapshot. `conclude` must have been called for the previous run.
     pub fn restore(&mut self, memory: &Memory) {
         if self.is_spent {
             return;
@@ -240,8 +241,8 @@ impl AddressSpace {
         self.apply(ALL, false);
     }
 
-    /// An address at which the memory or the kernel's mappings differ from a snapshot. It looks at every page that exists, whether or not it
-    /// is known to be written.
+    /// Finds an address at which the memory or the kernel's mappings differ from a snapshot. It examines every page that exists, whether or
+    /// not the page is known to be written.
     pub fn difference(&mut self, memory: &Memory) -> Option<u64> {
         if self.is_spent {
             return None;
