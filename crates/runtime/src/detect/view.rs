@@ -5,8 +5,7 @@ use core::cell::Cell;
 use deadheat_detect::{Block, Epoch, HappensBefore, Lockset};
 use deadheat_model::ThreadId;
 
-/// The detector state that assembly thunks read, mostly the running thread's. It is valid in the first detection run while `context` is not
-/// 0.
+/// The detector state that assembly thunks read, mostly the running thread's. Valid in the first detection run while `context` is nonzero.
 #[repr(C)]
 pub struct View {
     /// The context that shadow cells are compared with. It is 0 in the second detection run, and `u32::MAX` in an observed (single-pass)
