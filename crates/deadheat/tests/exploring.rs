@@ -531,7 +531,7 @@ fn static_warnings_ask_for_the_inputs_that_reach_them() {
         told.contains("0 reached by the given input, 1 by others, 1 by none"),
         "{told}"
     );
-    assert!(told.contains("suspected data race on global `never`"), "{told}");
+    assert!(told.contains("unproven: data race on global `never`"), "{told}");
 }
 
 #[test]

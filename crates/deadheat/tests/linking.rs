@@ -57,7 +57,7 @@ fn shell(place: &Place, script: &str) {
 /// Whether a race on the variable was shown.
 fn real(told: &str, variable: &str) -> bool {
     let named = format!("global `{variable}`");
-    told.lines().any(|l| l.contains(" real ") && l.contains(&named))
+    told.lines().any(|l| l.contains(" bug") && l.contains(&named))
 }
 
 /// Links with these words and hunts; `x` must not be called a race, `y` must.

@@ -86,7 +86,7 @@ fn a_crash_in_every_run_is_a_finding_of_its_own() {
     place.build("crash", "int main(void) { *(volatile int *)0 = 1; return 0; }\n");
     let (status, told) = place.run(&["hunt", "--", "./crash"]);
     assert!(
-        status == 1 && told.contains("harmful crash") && told.contains("it fails in the same way without deadheat"),
+        status == 1 && told.contains("bug: crash") && told.contains("it fails in the same way without deadheat"),
         "{told}"
     );
     assert!(told.contains("crash.c:1:"), "{told}");

@@ -21,7 +21,7 @@ fn without_an_oracle_a_lost_update_harms_nobody_and_with_one_it_does() {
     let place = Place::new("oracles");
     place.build("counter", COUNTER);
     let (status, told) = harms(&place, &[]);
-    assert!(status == 1 && !told.contains("harmful"), "{told}");
+    assert!(status == 1 && !told.contains(" bug: "), "{told}");
     let (status, told) = harms(&place, &["--expect-output", "same"]);
     assert!(
         status == 1 && told.contains("bug: data race on global `sum`"),
@@ -51,7 +51,7 @@ fn an_oracle_that_ordinary_runs_do_not_satisfy_harms_nowhere_and_is_told() {
     let place = Place::new("unsatisfied");
     place.build("counter", COUNTER);
     let (status, told) = harms(&place, &["--check", "grep -q '^3$'"]);
-    assert!(status == 1 && !told.contains("harmful"), "{told}");
+    assert!(status == 1 && !told.contains(" bug: "), "{told}");
     assert!(told.contains("already fails under the default schedule (failed check"), "{told}");
 }
 
@@ -76,5 +76,5 @@ fn a_native_run_that_meets_the_bug_does_not_turn_the_oracle_off() {
     let told = harms_with("marker");
     assert!(told.contains("bug: data race on global `sum`"), "{told}");
     let told = harms_with("absent/marker");
-    assert!(!told.contains("harmful") && told.contains("the native run failed"), "{told}");
+    assert!(!told.contains(" bug: ") && told.contains("the native run failed"), "{told}");
 }

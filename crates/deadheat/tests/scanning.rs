@@ -368,9 +368,9 @@ fn a_hunt_tries_what_the_scan_warns_of_beyond_what_runs_predict() {
     let (status, told) = place.run(&["hunt", "-v", "--scan", "--suspected", "--runs", "8", "--", "./booking"]);
     assert_eq!(status, 1, "{told}");
     // No schedule of phase 1 gets both threads past the test.
-    let both = "real  read-write at booking.c:6:7, read-write at booking.c:6:7";
+    let both = "bug (no failure seen)  read-write at booking.c:6:7, read-write at booking.c:6:7";
     assert!(told.contains(both), "{told}");
-    let unreached = "suspected  data race on global `refunds`: read at booking.c:8:8 in book, write at booking.c:8:8";
+    let unreached = "unproven: data race on global `refunds`: read at booking.c:8:8 in book, write at booking.c:8:8";
     assert!(
         told.contains(unreached) && told.contains("none of its statements was executed"),
         "{told}"

@@ -182,7 +182,7 @@ fn an_interrupt_leaves_the_other_inputs_out_and_says_so() {
     let pid = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("a signal");
     let out = text(&child.wait_with_output().expect("the tool ends"));
-    assert!(last_line(&out).starts_with("not fully checked: "), "{out}");
+    assert!(last_line(&out).starts_with("failed: "), "{out}");
     assert!(
         out.contains("not checked: 2 inputs;") && out.contains("not checked: what the interrupt"),
         "{out}"
@@ -306,6 +306,6 @@ int main() {
     place.build_with("c++", "cycle.cpp", source, &["-O0"]);
     for effort in ["quick", "normal"] {
         let (status, report, _) = run(&place, &format!("hunt --suspected --effort {effort} -- ./cycle"));
-        assert!(status == 1 && !report.contains("suspected deadlock"), "{report}");
+        assert!(status == 1 && !report.contains("unproven: deadlock"), "{report}");
     }
 }

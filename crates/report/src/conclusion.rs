@@ -134,6 +134,10 @@ pub fn depth(stats: &Stats) -> String {
     if let Some(inputs) = stats.inputs {
         text += &format!(" of {} out of {}", count(inputs.hunted.into(), "input"), inputs.known);
     }
+    if stats.search.tests_reused > 0 {
+        let tests = count(stats.search.tests_reused.into(), "unchanged test");
+        text += &format!(", and reused the earlier search of {tests}");
+    }
     let further = |step: &str| format!("{text}. To try more, {step}.");
     // A longer search would not close a gap, so the advice for a gap comes first.
     let gap = stats.remaining.iter().find(|reason| !reason.is_further_search());

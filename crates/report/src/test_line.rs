@@ -81,6 +81,7 @@ impl TestResult {
             _ if self.outcome() != TestOutcome::Passed || self.exhaustive || self.scenarios.is_some() => None,
             TestStatus::SingleThreaded => Some("1 schedule, since it starts no thread".into()),
             TestStatus::Incomplete => Some(format!("{schedules}, stopped early")),
+            _ if self.reused == Some(Reused::Result) => Some(format!("{schedules} this time")),
             _ => (self.schedules > 0).then_some(schedules),
         }
     }

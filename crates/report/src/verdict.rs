@@ -229,7 +229,7 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
             "run `deadheat hunt` on each of those programs, or skip them in deadheat.toml"
         }
         Remaining::UnprovenRaces { .. } => {
-            "see why each is not proven; if that is uninstrumented code, build it with deadheat or annotate it"
+            "see why each is not proven; if the reason names code, build that with deadheat or annotate it"
         }
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
         Remaining::TooFewThreads { .. } => "make those tests safe to run in threads, or skip them in deadheat.toml",

@@ -71,7 +71,7 @@ fn the_manual_is_short() {
         words(&docs.join("figures.md")),
     );
     assert!(
-        all <= 30_000 && figures <= 3_000,
+        all <= 28_000 && figures <= 3_000,
         "{all} words, of which {figures} are figures"
     );
 }

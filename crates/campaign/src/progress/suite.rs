@@ -58,7 +58,7 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// See the module.
+/// Shows the progress of a suite: as a bar on a terminal, or as occasional lines in a log.
 #[derive(Debug)]
 pub struct SuiteProgress {
     bar: ProgressBar,

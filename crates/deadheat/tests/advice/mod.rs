@@ -153,7 +153,7 @@ fn the_last_line_leads_to_commands_that_find_the_store_of_a_suite() {
     };
     assert_has(
         &run(&["test", "build/race"]).1,
-        &[": deadheat proved 1 bug ", "Fix F1, and check the fix with"],
+        &["failed: deadheat found 1 bug.", "Fix F1, and check the fix with"],
     );
     assert!(!place.join(".deadheat").exists());
     assert_has(
@@ -172,7 +172,7 @@ fn closing_a_window_is_recommended_only_if_the_failure_is_then_gone() {
         &["between line 9", "and line 10", "(tested)"],
     );
     let report = report!("two_windows.c");
-    assert_has(&report, &["harmful atomicity violation"]);
+    assert_has(&report, &["bug: atomicity violation"]);
     assert!(advice(&report).is_empty(), "{report}");
 }
 
@@ -202,9 +202,9 @@ fn findings_are_numbered_in_the_order_of_the_report() {
     let place = Place::new("advice-numbers");
     place.build("late_crash", include_str!("late_crash.c"));
     let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--", "./late_crash"]);
-    assert!(report.starts_with("F1 harmful"), "{report}");
+    assert!(report.starts_with("F1 bug: "), "{report}");
     assert_has(&report, &["\nF2 bug (no failure seen): data race"]);
-    assert_has(&place.run(&["report"]).1, &["\nF1 harmful"]);
+    assert_has(&place.run(&["report"]).1, &["\nF1 bug: "]);
     assert_has(&place.run(&["replay", "F1"]).1, &["F1: abort", "repeated exactly"]);
 }
 

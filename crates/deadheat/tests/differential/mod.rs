@@ -109,9 +109,9 @@ fn quick_fails_the_races_that_thread_sanitizer_reports_and_no_correct_program() 
     assert!(0 < racy && racy < total);
 }
 
-fn assert_race(place: &Place, variable: &str, evidence: &str) {
+fn assert_race(place: &Place, variable: &str, label: &str) {
     let (status, output) = place.run(&["hunt", "--quiet", "--effort", "quick", "--", "./program"]);
-    let title = format!("F1 {evidence} data race on global `{variable}`");
+    let title = format!("F1 {label}: data race on global `{variable}`");
     assert!(status == 1 && output.contains(&title), "{output}");
 }
 
@@ -126,7 +126,7 @@ fn quick_proves_a_race_that_the_default_schedule_orders() {
     ] {
         let place = Place::new("differential-ordered");
         place.build("program", source);
-        assert_race(&place, variable, "real");
+        assert_race(&place, variable, "bug (no failure seen)");
     }
 }
 
@@ -134,7 +134,7 @@ fn quick_proves_a_race_that_the_default_schedule_orders() {
 fn a_race_in_a_program_that_seeds_from_its_id_is_proven_and_replays() {
     let place = Place::new("differential-id");
     place.build("program", include_str!("seeded_by_id.c"));
-    assert_race(&place, "total", "real");
+    assert_race(&place, "total", "bug (no failure seen)");
     let (status, output) = place.run(&["replay", "F1"]);
     assert!(status == 0 && output.contains("repeated exactly"), "{output}");
 }
@@ -148,7 +148,7 @@ fn a_race_whose_runs_cannot_repeat_fails_as_observed() {
         "program",
         &include_str!("seeded_by_id.c").replace("unsigned seed = getpid();", real_id),
     );
-    assert_race(&place, "total", "suspected");
+    assert_race(&place, "total", "unproven");
 }
 
 #[test]

@@ -162,10 +162,7 @@ fn the_solver_finds_the_key_of_a_rust_hash_map() {
     assert_eq!(status, 0, "{built}");
     let options = ["--no-mutation", "--fail-fast", "--max-inputs=200", "--budget=10m"];
     let (_, report) = place.run(&[&["explore"], &options[..], &["--", "./keys"]].concat());
-    assert!(
-        report.contains("shards=") && report.contains("harmful crash"),
-        "{report}"
-    );
+    assert!(report.contains("shards=") && report.contains("bug: crash"), "{report}");
     assert!(report.contains(" of 2 branch edges"), "{report}");
 }
 

@@ -10,7 +10,7 @@ const FAULTS: [(&str, &[&str]); 9] = [
     (
         "WrongResult",
         &[
-            "harmful linearizability violation",
+            "bug: linearizability violation",
             "increment() | increment()",
             "`.ignore_result(\"get\")`",
             // The test to paste begins at the constructor's line, and ends at that of `run`.
@@ -19,9 +19,9 @@ const FAULTS: [(&str, &[&str]); 9] = [
         ],
     ),
     ("LostWakeUp", &["bug: lost wakeup", "wait(), does not return"]),
-    ("Leak", &["harmful leak", "`.may_leak()`"]),
+    ("Leak", &["bug: leak", "`.may_leak()`"]),
     ("DoubleDestruction", &["a payload is destroyed twice"]),
-    ("WrongModel", &["harmful linearizability violation"]),
+    ("WrongModel", &["bug: linearizability violation"]),
     ("BrokenInvariant", &["the invariant `small` does not hold"]),
     ("WakesOneWaiter", &["should have woken", "`.may_block(\"take\")`"]),
     ("TwoPermits", &["bug: lost wakeup", "acquire(), does not return"]),

@@ -11,14 +11,14 @@ const FAULTS: [(&str, &[&str]); 11] = [
     (
         "lost_update",
         &[
-            "harmful linearizability violation",
+            "bug: linearizability violation",
             "increment() | increment()\n    after   get() -> 1\n  serial runs allow:\n    after: get() -> 2\n",
             "            .scenario(\"increment() | increment() [get()]\")\n            .run();",
         ],
     ),
     ("contended", &["`.may_fail(\"try_increment\", \"false\")`"]),
     ("lost_wake_up", &["bug: lost wakeup", "does not return"]),
-    ("leak", &["harmful leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
+    ("leak", &["bug: leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
     ("two_permits", &["bug: lost wakeup", "acquire(), does not return"]),
     (
         "forgotten_waiter",
@@ -30,7 +30,7 @@ const FAULTS: [(&str, &[&str]); 11] = [
         &["tx.drop()", "rx.try_recv() -> Err(\"Disconnected\")"],
     ),
     ("end_of_a_block", &["more calls)", "-> 44"]),
-    ("crashes_beside_a_waiter", &["harmful", "std::process::abort()"]),
+    ("crashes_beside_a_waiter", &[" bug: ", "std::process::abort()"]),
     ("wakes_one_waiter", &["should have woken", "`.may_block(\"wait\")`"]),
 ];
 

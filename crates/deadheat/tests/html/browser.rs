@@ -98,8 +98,7 @@ fn filters_and_links_work_without_scripts() {
     let mut chromium = Chromium::start("filters");
     chromium.open(&page(&suite()), PHONE);
     assert!(chromium.visible("input[type=search]").is_empty());
-    choose(&mut chromium, "harmful");
-    assert_eq!(chromium.visible("summary .id"), ["F2", "F3"]);
+    assert_eq!(chromium.visible("summary .id").len(), 3);
     choose(&mut chromium, "deadlock");
     assert_eq!(chromium.visible("summary .id"), ["F3"]);
     assert_eq!(chromium.visible(".tests .name").len(), 6);
@@ -111,7 +110,7 @@ fn filters_and_links_work_without_scripts() {
     );
     choose(&mut chromium, "numbers");
     assert_eq!(chromium.visible(".tests .name"), ["sorts", "adds"]);
-    choose(&mut chromium, "clean");
+    choose(&mut chromium, "passed");
     assert_eq!(chromium.visible(".tests .name"), ["adds"]);
 }
 

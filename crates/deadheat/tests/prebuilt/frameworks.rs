@@ -31,7 +31,7 @@ fn glib() {
     let report = report("cc", "glib.c", include_str!("glib.c"), "glib-2.0");
     let parts = [
         "5 tests: ",
-        "1 passed (1 without threads), 1 failed, 1 skipped",
+        "3 passed (1 without threads), 1 failed, 1 skipped",
         "in test /locks/swapped",
         "waits for lock `first`",
         "\n1 bug",

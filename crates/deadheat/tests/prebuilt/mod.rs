@@ -98,7 +98,7 @@ fn an_access_after_an_unlock_races_with_one_under_the_lock() {
 #[test]
 fn another_thread_runs_between_two_calls_that_have_no_atomic_instruction() {
     let place = project("prebuilt-calls");
-    assert_has(&hunt(&place, &["Take"]).1, &["harmful", "take(&first) == 0"]);
+    assert_has(&hunt(&place, &["Take"]).1, &[" bug: ", "take(&first) == 0"]);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn the_functions_of_a_library_that_the_program_opens_are_scheduling_points() {
     place.build("program", source);
     assert_has(
         &hunt(&place, &["opened"]).1,
-        &["harmful", "take(&slot) == 0", "libsync.so"],
+        &[" bug: ", "take(&slot) == 0", "libsync.so"],
     );
 }
 

@@ -48,7 +48,7 @@ fn the_guide_leads_to_a_verified_fix() {
     assert_has(
         &printed,
         &[
-            "harmful",
+            " bug: ",
             "write at letters.c:6:5",
             "test_banana",
             "test_letters.py:5",

@@ -136,7 +136,11 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
     assert_eq!(stats["proving_seconds"], 0.0);
 
     let (_, stored) = place.run(&["report"]);
-    assert_eq!(stored.matches("\nchecked: ").count(), TESTS, "{stored}");
+    assert_eq!(
+        stored.matches("To try more, pass a `--budget`").count(),
+        TESTS,
+        "{stored}"
+    );
 
     let unchanged = test(&place, &[]);
     assert_eq!(column(&unchanged, "status"), ["checked"; TESTS]);

@@ -139,7 +139,7 @@ fn a_build_script_and_the_lock_file_stay_in_the_copy_under_any_layout_of_cargo()
     project.shell("rm -r tests");
     let (status, printed) = run(&["test"]);
     assert!(
-        status == 3 && printed.contains("documentation tests (exit status 101)"),
+        status == 3 && printed.contains("documentation tests (fails by itself; exit status 101)"),
         "{printed}"
     );
 }

@@ -201,7 +201,7 @@ fn the_action_writes_annotations_a_summary_and_sarif_and_uses_its_cache() {
     let (status, log) = action(&project, "test", &arguments);
     assert!(status == 1 && log.starts_with("::stop-commands::"), "{log}");
     assert!(
-        log.contains("::\n::error title=F1 bug: data race,file=src/counter.c,line=11::"),
+        log.contains("::\n::error title=F1 bug%3A data race,file=src/counter.c,line=11::"),
         "{log}"
     );
     assert!(read("summary").contains("<details><summary>F1 bug: data race"));

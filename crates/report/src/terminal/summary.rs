@@ -21,7 +21,7 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     let groups = cause::grouped(shown.iter().copied());
     if groups.len() > 1 {
         for finding in groups.iter().map(Group::main) {
-            let head = format!("{:>4}  {}:", printable(&finding.id), words::class(finding.verdict));
+            let head = format!("  {}:", printable(&words::label(finding)));
             writeln!(
                 out,
                 "{} {}",

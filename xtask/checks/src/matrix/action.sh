@@ -67,7 +67,7 @@ chmod a+x /root
 for project in c cxx rust; do
     status=0
     (cd $project && /tmp/restricted "$repository/packaging/action.sh" test) >$project.log 2>&1 || status=$?
-    if [ $status != 1 ] || ! grep '^::error title=F1 bug:' $project.log || grep -q ThreadSanitizer $project.log; then
+    if [ $status != 1 ] || ! grep '^::error title=F1 bug%3A' $project.log || grep -q ThreadSanitizer $project.log; then
         cat $project.log
         echo "the action did not prove the bug in $project with the full tool; its status was $status" >&2
         exit 1
