@@ -58,8 +58,14 @@ impl Conclusion {
             _ if stats.runs == 0 && stats.remaining.contains(&Remaining::Error) && report.findings.is_empty() => {
                 "deadheat tested nothing. To go on, correct the error.".into()
             }
-            _ if stats.baseline.is_some() => format!("deadheat found no new bug{}", depth(stats)),
-            _ => format!("deadheat found no bug{}", depth(stats)),
+            _ => {
+                // The statistics count only the schedules of searches, and a test without threads has none.
+                let alone = report.tests.iter().filter(|test| test.status.is_single_threaded());
+                let mut all = stats.clone();
+                all.schedules += if stats.schedules > 0 { alone.count() as u32 } else { 0 };
+                let new = if stats.baseline.is_some() { "new " } else { "" };
+                format!("deadheat found no {new}bug{}", depth(&all))
+            }
         };
         Some(Conclusion {
             overall,

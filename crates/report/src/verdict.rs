@@ -5,6 +5,8 @@ use crate::stats::Stats;
 use crate::stop::Stop;
 use crate::words::count;
 
+const RAISE_TOTAL_BUDGET: &str = "run the command again with a larger --total-budget";
+
 /// The verdict line. Commands that do not hunt have none.
 pub fn line(stats: &Stats) -> Option<String> {
     let disabled = crate::unproven::disabled_sentences(&stats.disabled);
@@ -269,6 +271,9 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UntestedEdges { .. } if !is_cut && stats.price.is_none() => {
             "fix any finding, and run the command again with another --seed"
         }
+        // Tests that a suite has not started count as its inputs.
+        Remaining::InputsNotHunted { .. } if stats.inputs.is_none() => RAISE_TOTAL_BUDGET,
+        _ if stats.expected_seconds.is_some() && stats.stopped == Some(Stop::Budget) => RAISE_TOTAL_BUDGET,
         _ if is_out_of_runs => "raise --runs, or use --budget instead",
         _ => "run the command again with a larger --budget",
     }
@@ -312,11 +317,13 @@ mod tests {
     fn an_incomplete_hunt_says_what_is_left_and_how_to_go_on() {
         let mut remaining = vec![
             Remaining::UntriedCandidates { count: 2 },
-            Remaining::InputsNotHunted { count: 1 },
+            Remaining::UntestedEdges { count: 1 },
         ];
-        let text = line(&hunt(remaining.clone())).unwrap();
+        let mut stats = hunt(remaining.clone());
+        stats.stopped = Some(Stop::Budget);
+        let text = line(&stats).unwrap();
         assert!(text.starts_with("incomplete: 10 of 12 candidates resolved"), "{text}");
-        let end = "Left: 2 candidates without all directed tries, 1 input. To go on: run the command again with a larger --budget.";
+        let end = "Left: 2 candidates without all directed tries, 1 edge not tested. To go on: run the command again with a larger --budget.";
         assert!(text.ends_with(end), "{text}");
         remaining.push(Remaining::FailFast);
         assert!(
@@ -324,6 +331,18 @@ mod tests {
                 .unwrap()
                 .ends_with("To go on: leave out --fail-fast.")
         );
+    }
+
+    #[test]
+    fn a_suite_that_ran_out_of_time_is_told_to_raise_its_total_budget() {
+        let (unstarted, edges) = (
+            Remaining::InputsNotHunted { count: 5 },
+            Remaining::UntestedEdges { count: 2 },
+        );
+        let mut suite = hunt(vec![unstarted, edges]);
+        assert_eq!(next_step(unstarted, &suite), RAISE_TOTAL_BUDGET);
+        (suite.expected_seconds, suite.stopped) = (Some(20.0), Some(Stop::Budget));
+        assert_eq!(next_step(edges, &suite), RAISE_TOTAL_BUDGET);
     }
 
     #[test]
