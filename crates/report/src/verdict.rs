@@ -275,6 +275,8 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::InputsNotHunted { .. } if stats.inputs.is_none() => RAISE_TOTAL_BUDGET,
         _ if stats.expected_seconds.is_some() && stats.stopped == Some(Stop::Budget) => RAISE_TOTAL_BUDGET,
         _ if is_out_of_runs => "raise --runs, or use --budget instead",
+        // A total budget is divided among the tests, so either option may have stopped one.
+        _ if stats.expected_seconds.is_some() => "raise --budget or --total-budget, whichever you have set",
         _ => "run the command again with a larger --budget",
     }
 }
@@ -343,6 +345,8 @@ mod tests {
         assert_eq!(next_step(unstarted, &suite), RAISE_TOTAL_BUDGET);
         (suite.expected_seconds, suite.stopped) = (Some(20.0), Some(Stop::Budget));
         assert_eq!(next_step(edges, &suite), RAISE_TOTAL_BUDGET);
+        (suite.stopped, suite.search.ended_by_budget) = (None, 1);
+        assert!(next_step(edges, &suite).contains("--budget or --total-budget"));
     }
 
     #[test]
