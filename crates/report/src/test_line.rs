@@ -13,7 +13,7 @@ use std::fmt::Write;
 /// The columns for the word that begins a test's line.
 const WIDTH: usize = 12;
 
-/// What people are told about a test. The most urgent result comes first.
+/// A test's result in the reports for people. The most urgent result comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TestOutcome {
     /// The test has a bug, or fails without a change to its schedule.
@@ -86,7 +86,7 @@ impl TestResult {
         }
     }
 
-    /// Everything that people are told about the test beside its outcome and its bugs.
+    /// Everything that a report prints about the test beside its outcome and its bugs.
     pub fn details(&self) -> Option<String> {
         let by_itself = (self.status == TestStatus::FailedByItself).then(|| "fails by itself".into());
         let reused = self.reused.map(|reused| match reused {

@@ -76,7 +76,7 @@ pub struct Passed {
 }
 
 /// A layer over a base policy that follows a recorded schedule prefix, then pauses threads to reverse the order of conflicting operations.
-/// It records the run's time slices and its edges, the pairs of conflicting operations of different threads.
+/// This policy records the run's time slices and its edges, the pairs of conflicting operations of different threads.
 #[derive(Clone, Debug)]
 pub struct Search {
     threads: Vec<Progress>,

@@ -88,7 +88,7 @@ fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
     prove(hunter)
 }
 
-/// Processes a run without detection. The planner is told that the run failed only if some failure fails the test.
+/// Processes a run without detection. The run counts as failed for the planner only if some failure fails the test.
 pub(super) fn plain_run(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow<Observation> {
     let (outcome, runner) = (Outcome::of(run), &hunter.runner);
     let is_passing = outcome == Outcome::Exit(0) && !run.records.ended_early && !plan.mode.detects();

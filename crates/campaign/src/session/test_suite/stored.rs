@@ -178,7 +178,7 @@ fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
     Ok(tests)
 }
 
-/// Whether `input` belongs to another test than `test`. Tests with the same command are told apart by an environment variable with their
+/// Whether `input` belongs to another test than `test`. Tests with the same command are distinguished by an environment variable with their
 /// name.
 fn names_another_test(input: &Input, test: &TestResult) -> bool {
     let mut variables = input.chosen.variables.iter();
