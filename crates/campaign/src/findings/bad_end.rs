@@ -4,9 +4,9 @@ use crate::findings::describe::{Described, Names};
 use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
-use deadheat_confirm::ProvenFailure;
 use deadheat_confirm::outcome::{Outcome, panic};
 use deadheat_confirm::stall::{is_stalled_failure, needs_stall, stall_ms};
+use deadheat_confirm::ProvenFailure;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
 use deadheat_report::task::Task;
@@ -70,11 +70,7 @@ fn lost_wakeup(threads: &[Waiting]) -> bool {
             && matches!(
                 w.reason,
                 WaitReason::Object(
-                    ObjectKind::Mutex
-                        | ObjectKind::RwLock
-                        | ObjectKind::SpinLock
-                        | ObjectKind::PythonLock
-                        | ObjectKind::LockWord,
+                    ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock | ObjectKind::LockWord,
                     _
                 )
             )
@@ -294,13 +290,7 @@ pub fn finding(names: &mut Names<'_>, bad: &ProvenFailure) -> Finding {
             ..bad.harm
         }),
         needs_stall_ms: needs_stall(&bad.proof.run).then(|| stall_ms(&bad.proof.run)),
-        reasons: Vec::from_iter(
-            needs_reuse(bad)
-                .then_some(NEEDS_REUSE)
-                .into_iter()
-                .chain(placeless)
-                .map(String::from),
-        ),
+        reasons: Vec::from_iter(needs_reuse(bad).then_some(NEEDS_REUSE).into_iter().chain(placeless).map(String::from)),
         ..Finding::suspected(kind, fingerprint)
     }
 }
@@ -310,9 +300,7 @@ fn why_placeless(bad: &ProvenFailure, place: Option<&finding::Place>) -> Option<
     match place {
         _ if !matches!(bad.harm.kind, HarmKind::Signal | HarmKind::Abort) => None,
         Some(place) if place.stack.iter().any(|frame| frame.line > 0) => None,
-        Some(place) if place.stack.is_empty() => {
-            Some("the crash has no place, because the stack of its thread is damaged")
-        }
+        Some(place) if place.stack.is_empty() => Some("the crash has no place, because the stack of its thread is damaged"),
         Some(_) => Some("the crash has no place in the source, because the code on its stack has no debug information"),
         None => Some("the crash has no place, because the process ended before deadheat could read a stack"),
     }

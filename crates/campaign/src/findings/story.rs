@@ -71,12 +71,7 @@ impl Matter {
         }
         let is_undecided = fails && matter.objects.is_empty() && matter.bytes.is_empty();
         if is_undecided {
-            story
-                .steps
-                .iter()
-                .rev()
-                .take(LAST_STEPS)
-                .for_each(|step| matter.add(step));
+            story.steps.iter().rev().take(LAST_STEPS).for_each(|step| matter.add(step));
         }
         if is_undecided || fails && story.switches.last().is_some_and(|last| last.timeout) {
             // A check may fail because it has waited in vain for a thread that is stuck.
@@ -156,7 +151,10 @@ pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<finding::Story> {
     let threads = decisive.iter().map(|step| teller.thread(&story.steps[*step])).collect();
     let (passing, second_in_passing) = passing(&mut teller, story, &matter).unwrap_or_default();
     let window = window.and_then(|steps| {
-        let [opens, observes] = steps.map(|step| plot.number(step).map(|n| teller.event(n, &plot.events[n], story)));
+        let [opens, observes] = steps.map(|step| {
+            plot.number(step)
+                .map(|n| teller.event(n, &plot.events[n], story))
+        });
         Some(Box::new(finding::Window {
             opens: opens?,
             observes: observes?,
@@ -201,10 +199,7 @@ pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<finding::Story> {
             .ended
             .as_ref()
             .map_or(0, |end| (end.hurried_ns + 500_000) / 1_000_000),
-        ready: story
-            .ready
-            .as_ref()
-            .map(|ready| ready.iter().map(|thread| thread.0).collect()),
+        ready: story.ready.as_ref().map(|ready| ready.iter().map(|thread| thread.0).collect()),
         left_out: (plot.events.len() - told.len()) as u32,
         swap,
         events,
@@ -242,20 +237,11 @@ fn passing(teller: &mut Teller<'_>, failing: &Story, matter: &Matter) -> Option<
 /// The steps before and after the last preemption of the swap's first thread, before the other one continues.
 fn preemption_within<'s>(story: &'s Story, swap: &Swap) -> Option<[&'s Step; 2]> {
     let thread = story.steps[swap.first].thread;
-    let is_lost = |step: &Step| {
-        story
-            .switches
-            .iter()
-            .any(|switch| switch.preempts && switch.step == step.step)
-    };
+    let is_lost = |step: &Step| story.switches.iter().any(|switch| switch.preempts && switch.step == step.step);
     let resumed = story.steps[swap.second].thread;
-    let between = story.steps[swap.first..]
-        .iter()
-        .take_while(|step| step.thread != resumed);
+    let between = story.steps[swap.first..].iter().take_while(|step| step.thread != resumed);
     let own = Vec::from_iter(between.filter(|step| step.thread == thread));
-    own.windows(2)
-        .rfind(|pair| is_lost(pair[1]))
-        .map(|pair| [pair[0], pair[1]])
+    own.windows(2).rfind(|pair| is_lost(pair[1])).map(|pair| [pair[0], pair[1]])
 }
 
 /// The last step before this one in which its thread used the same object.
@@ -418,9 +404,7 @@ impl Teller<'_> {
         let step = &steps[told.step];
         // Inside a library's call, the value is that of a private word.
         let is_own = told.part != Part::Interrupted && told.piece.as_ref().is_none_or(|piece| !piece.is_inside);
-        let access = step
-            .access
-            .filter(|access| is_own && self.has_values && !self.described.sites.is_on_sync_object(access.site));
+        let access = step.access.filter(|access| is_own && self.has_values && !self.described.sites.is_on_sync_object(access.site));
         let access = access.filter(|access| self.described.descriptor(access.bytes.start).is_none());
         let value = |scalar: Option<u64>| finding::value(&scalar?.to_le_bytes(), access?.bytes.len);
         let after = value(facts.and_then(|facts| facts.after));
