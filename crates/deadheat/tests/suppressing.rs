@@ -78,3 +78,44 @@ fn the_crash_that_a_race_causes_is_suppressed_and_reported_with_it() {
     let (_, told) = place.run(&["report", "--format", "json"]);
     assert!(told.contains("data-race") && !told.contains("\"crash\""), "{told}");
 }
+
+/// The reader can see `ready` before `data`. Only `main` checks the result, so the failure's stack names neither thread's function.
+const RELAXED_FLAG: &str = "#include <assert.h>\n#include <pthread.h>\n#include <stdatomic.h>\n\
+    atomic_int data, ready; int seen = 42;\n\
+    static void *publishes(void *a) { atomic_store_explicit(&data, 42, memory_order_relaxed);\n\
+    atomic_store_explicit(&ready, 1, memory_order_relaxed); return a; }\n\
+    static void *reads(void *a) { if (atomic_load_explicit(&ready, memory_order_relaxed))\n\
+    seen = atomic_load_explicit(&data, memory_order_relaxed); return a; }\n\
+    int main(void) { pthread_t t, u; pthread_create(&t, 0, publishes, 0); pthread_create(&u, 0, reads, 0);\n\
+    pthread_join(t, 0); pthread_join(u, 0); assert(seen == 42); }\n";
+
+/// The waiter does not check its condition again, so only a spurious wake-up makes `main` fail.
+const IF_AROUND_WAIT: &str = "#include <assert.h>\n#include <pthread.h>\n\
+    pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; pthread_cond_t set = PTHREAD_COND_INITIALIZER; int value, seen;\n\
+    static void *waits(void *a) { pthread_mutex_lock(&lock); if (!value) pthread_cond_wait(&set, &lock);\n\
+    seen = value; pthread_mutex_unlock(&lock); return a; }\n\
+    static void *sets(void *a) { pthread_mutex_lock(&lock); value = 1; pthread_cond_signal(&set);\n\
+    pthread_mutex_unlock(&lock); return a; }\n\
+    int main(void) { pthread_t t, u; pthread_create(&t, 0, waits, 0); pthread_create(&u, 0, sets, 0);\n\
+    pthread_join(t, 0); pthread_join(u, 0); assert(seen); }\n";
+
+#[test]
+fn a_stale_read_or_a_spurious_wake_up_is_a_deciding_event() {
+    for (name, source, functions) in [
+        ("flag", RELAXED_FLAG, &["publishes", "reads"][..]),
+        ("wait", IF_AROUND_WAIT, &["waits"]),
+    ] {
+        let place = Place::new(&format!("suppressed-{name}"));
+        place.build(name, source);
+        let hunt = |function: &str| {
+            place.write("known.supp", &format!("race:^{function}$\n"));
+            place.run(&["hunt", "--suppressions", "known.supp", "--", &format!("./{name}")])
+        };
+        let (status, output) = hunt("unrelated");
+        assert_eq!(status, 1, "{output}");
+        for function in functions {
+            let (status, output) = hunt(function);
+            assert!(status == 0 && output.contains("1 suppressed"), "{function}: {output}");
+        }
+    }
+}

@@ -30,6 +30,8 @@ pub enum Rule {
     EarlySignals,
     /// The separate search of a long test's beginning.
     Beginning,
+    /// Very costly whole runs only test edges, once the test's beginning has been searched.
+    CostlyRuns,
     /// Ranked pauses (several threads paused at random, and resumed in random order), in the opening runs and in the later ones like them.
     RankedPauses,
     /// The runs that prefer the newest thread.
@@ -46,7 +48,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with its name.
-    pub const ALL: [(Rule, &str); 15] = [
+    pub const ALL: [(Rule, &str); 16] = [
         (Rule::EdgeTests, "edge-tests"),
         (Rule::Directed, "directed"),
         (Rule::Random, "random"),
@@ -56,6 +58,7 @@ impl Rule {
         (Rule::CallEdges, "call-edges"),
         (Rule::EarlySignals, "early-signals"),
         (Rule::Beginning, "beginning"),
+        (Rule::CostlyRuns, "costly-runs"),
         (Rule::RankedPauses, "ranked-pauses"),
         (Rule::Newest, "newest"),
         (Rule::LongLag, "long-lag"),

@@ -4,6 +4,7 @@
 //! Edges that the beginning of a long run has tested, and those inside an async runtime, are *background*: a few runs pause at all of
 //! them together. A runtime's also get single runs, as far as those are cheap. The share of the other edges scales the optional steps.
 
+use crate::ablation::Rule;
 use crate::edge_class::{EdgeClass, Origin};
 use crate::effort::{ATTEMPTS, Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, Settings};
 use crate::item::{Item, Observation, Passes, RunEnd, RunSummary, Scope};
@@ -94,7 +95,7 @@ impl EdgeSearch {
         if search.observe(settings, &Schedule::first(), first) > 0 {
             search.quiet = 0;
         }
-        let is_costly = search.unshared(settings, search.price.0).is_least();
+        let is_costly = search.unshared(settings, search.price.0).is_least() && settings.uses(Rule::CostlyRuns);
         search.schedules.only_tests = beginning.is_some() && is_costly && !is_for_late_edges;
         let skips_opening = is_for_late_edges || search.schedules.only_tests;
         search.schedules.made = if skips_opening { OPENING } else { 1 };

@@ -27,7 +27,7 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
     }
     all.push((&[Type::CalledFromLibrary], calling_modules(finding, sources)));
     all.push((&[Type::Option], report_options(finding)));
-    let decisive = frame_names(finding.swapped_stacks().into_iter().flatten());
+    let decisive = frame_names(deciding_stacks(finding).flatten());
     // ThreadSanitizer's rules for races are those for uses after free, too.
     if finding.kind == FindingKind::DataRace || finding.freed.is_some() {
         let mut top = frame_names(stacks.iter().filter_map(|stack| stack.first()));
@@ -75,6 +75,14 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
     }
     all.push((own_type, anywhere));
     all
+}
+
+/// The stacks of the events that decide a failure: the two swapped steps, each stale read or spurious wake-up, and the store that it missed.
+fn deciding_stacks(finding: &Finding) -> impl Iterator<Item = &[Frame]> {
+    let stale_reads = finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads);
+    let operations = stale_reads.flat_map(|read| std::iter::once(&read.load).chain(&read.missed));
+    let swapped = finding.swapped_stacks().into_iter();
+    swapped.chain(operations.map(|operation| &operation.stack[..]))
 }
 
 /// The modules whose calls of library functions take part in a finding. A module's own accesses do not count.

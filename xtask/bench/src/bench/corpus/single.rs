@@ -3,7 +3,6 @@
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
-use deadheat_planner::ablation::FIRST_PROOF_VARIABLE;
 use rayon::prelude::*;
 
 use super::build::{Launch, Places};
@@ -29,10 +28,10 @@ pub fn report(selection: &Selection<'_>, places: &Places) -> Result<String> {
 fn has_finding(places: &Places, test: &Launch) -> Result<bool> {
     let directory = tempfile::tempdir_in(&places.cache)?;
     let mut command = Command::new(places.dist.join(part::TOOL));
-    command.args(["hunt", "--jobs=1", "--fail-fast", "--no-config", "--store=store", "--"]);
+    command.args(["hunt", "--jobs=1", "--no-config", "--store=store", "--"]);
     command.args(&test.command).current_dir(&directory);
     command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin");
-    command.envs(&test.environment).env(FIRST_PROOF_VARIABLE, "1");
+    command.envs(&test.environment);
     let status = command
         .stdin(Stdio::null())
         .output()
