@@ -23,7 +23,7 @@ POINTER: Borrow = ("a call through a pointer", True)
 SWITCHES = {"sched::switching::pass", "sched::switching::give", "sched::switching::await_turn"}
 # These have no effects: the first marks the end of the process, and the others call only code that does not enter the runtime.
 ABANDON = "base::held::abandon_borrows"
-LISTINGS = {"base::images::each", "base::python::list_frames"}
+LISTINGS = {"base::images::each", "base::python::list_python_frames"}
 
 CALL = re.compile(r"(\S.*?) = (.*\)) -> (\[|unwind|bb)")
 BORROW = re.compile(r"base::held::Held::<(.*)>::(borrow|borrow_mut|some_mut)$")

@@ -10,51 +10,52 @@ use std::process::Command;
 
 use crate::{Outcome, layout, private_apt, process};
 
-const NOT_IN_DEBIAN: u32 = 20;
+const LLVM_MAJOR_NOT_IN_DEBIAN: u32 = 20;
 
-fn variable(major: u32) -> String {
+fn include_dir_env_var(major: u32) -> String {
     format!("LLVM_{major}_INCLUDE")
 }
 
-fn unpacked(major: u32) -> PathBuf {
+fn downloaded_headers_dir(major: u32) -> PathBuf {
     layout::target().join(format!("llvm-{major}-headers"))
 }
 
-/// The directories with the headers, if they are on this machine: `$LLVM_<N>_INCLUDE`, installed ones, or downloaded ones.
-pub fn present(major: u32) -> Option<Vec<PathBuf>> {
-    if let Some(named) = std::env::var_os(variable(major)) {
+/// The include directories with the headers of this LLVM version, if they are on this machine: `$LLVM_<N>_INCLUDE`, installed ones, or
+/// downloaded ones.
+pub fn find_local_include_dirs(major: u32) -> Option<Vec<PathBuf>> {
+    if let Some(named) = std::env::var_os(include_dir_env_var(major)) {
         return Some(vec![named.into()]);
     }
     let debian =
         |root: &Path| Vec::from(["llvm", "llvm-c"].map(|name| root.join(format!("usr/include/{name}-{major}"))));
     let places = [
         debian(Path::new("/")),
-        debian(&unpacked(major)),
-        vec![unpacked(major).join("include")],
+        debian(&downloaded_headers_dir(major)),
+        vec![downloaded_headers_dir(major).join("include")],
     ];
     places
         .into_iter()
         .find(|place| place[0].join("llvm/IR/Module.h").is_file())
 }
 
-/// The directories with the headers, which are downloaded if they are not [`present`].
-pub fn directories(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
+/// The include directories with the headers of this LLVM version. The headers are downloaded if [`find_local_include_dirs`] does not find them.
+pub fn find_or_download_headers(major: u32) -> Result<Vec<PathBuf>, Box<dyn Error>> {
     let failed = |why: &dyn std::fmt::Display| {
         format!(
             "the headers of LLVM {major} cannot be downloaded ({why}); name their directory in {}",
-            variable(major)
+            include_dir_env_var(major)
         )
     };
-    if present(major).is_none() {
-        download(major).map_err(|error| failed(&error))?;
+    if find_local_include_dirs(major).is_none() {
+        download_headers(major).map_err(|error| failed(&error))?;
     }
-    Ok(present(major).ok_or_else(|| failed(&"the package lacks them"))?)
+    Ok(find_local_include_dirs(major).ok_or_else(|| failed(&"the package lacks them"))?)
 }
 
-fn download(major: u32) -> Outcome {
-    let work = unpacked(major).with_extension(std::process::id().to_string());
+fn download_headers(major: u32) -> Outcome {
+    let work = downloaded_headers_dir(major).with_extension(std::process::id().to_string());
     fs::create_dir_all(&work)?;
-    if major == NOT_IN_DEBIAN {
+    if major == LLVM_MAJOR_NOT_IN_DEBIAN {
         let mut conda = Command::new("micromamba");
         conda.args([
             "create",
@@ -69,12 +70,12 @@ fn download(major: u32) -> Outcome {
     } else {
         download_from_debian(major, &work)?;
     }
-    fs::rename(work.join("root"), unpacked(major))?;
+    fs::rename(work.join("root"), downloaded_headers_dir(major))?;
     Ok(fs::remove_dir_all(work)?)
 }
 
 fn download_from_debian(major: u32, work: &Path) -> Outcome {
-    let apt = || private_apt::command(work, "deb", "sid");
+    let apt = || private_apt::isolated_apt_get_command(work, "deb", "sid");
     process::run(apt()?.arg("update"))?;
     process::run(apt()?.args(["download", &format!("llvm-{major}-dev/sid")]))?;
     // The static libraries in the package are ten times the size of its headers.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// An `apt-get` that works in `directory`, and knows only the `main` component of `release`. `kind` is `deb` or `deb-src`.
-pub fn command(directory: &Path, kind: &str, release: &str) -> io::Result<Command> {
+pub fn isolated_apt_get_command(directory: &Path, kind: &str, release: &str) -> io::Result<Command> {
     let key = "/usr/share/keyrings/debian-archive-keyring.gpg";
     fs::create_dir_all(directory.join("lists/partial"))?;
     fs::write(

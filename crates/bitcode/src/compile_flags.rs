@@ -3,9 +3,9 @@
 use std::path::Path;
 
 /// Wrapper programs that may precede the compiler on a command line.
-const LAUNCHERS: [&str; 7] = ["ccache", "sccache", "distcc", "icecc", "buildcache", "gomacc", "env"];
+const COMPILER_LAUNCHERS: [&str; 7] = ["ccache", "sccache", "distcc", "icecc", "buildcache", "gomacc", "env"];
 /// The maximum nesting depth of response files (`@file` arguments).
-const MAX_NESTING: usize = 16;
+const MAX_RESPONSE_FILE_DEPTH: usize = 16;
 
 /// The compiler and its arguments, without launchers and variable assignments. `distcc -c x.c` names no compiler.
 pub(crate) fn without_launchers(mut words: &[String]) -> (&str, &[String]) {
@@ -14,7 +14,7 @@ pub(crate) fn without_launchers(mut words: &[String]) -> (&str, &[String]) {
         let is_assignment = first
             .split_once('=')
             .is_some_and(|(variable, _)| !variable.contains('/'));
-        if !LAUNCHERS.contains(&name) && !is_assignment {
+        if !COMPILER_LAUNCHERS.contains(&name) && !is_assignment {
             return (first, rest);
         }
         words = rest;
@@ -24,27 +24,27 @@ pub(crate) fn without_launchers(mut words: &[String]) -> (&str, &[String]) {
 
 /// Replaces each `@file` by its words, so that they are part of the cache's key. An unreadable one is left to clang.
 pub(crate) fn expand_response_files(arguments: &[String], directory: &Path) -> Vec<String> {
-    fn expand(arguments: &[String], directory: &Path, depth: usize, words: &mut Vec<String>) {
+    fn append_expanded_arguments(arguments: &[String], directory: &Path, depth: usize, words: &mut Vec<String>) {
         for argument in arguments {
             let file = argument.strip_prefix('@').map(|name| directory.join(name));
-            let file = file.filter(|file| depth < MAX_NESTING && file.is_file());
+            let file = file.filter(|file| depth < MAX_RESPONSE_FILE_DEPTH && file.is_file());
             match file.and_then(|file| std::fs::read_to_string(file).ok()) {
                 Some(text) => {
                     let inner = crate::compile_database::words(&text.replace('\r', " "));
                     // A file that names itself would double at each level.
                     let depth = if inner.contains(argument) {
-                        MAX_NESTING
+                        MAX_RESPONSE_FILE_DEPTH
                     } else {
                         depth + 1
                     };
-                    expand(&inner, directory, depth, words);
+                    append_expanded_arguments(&inner, directory, depth, words);
                 }
                 None => words.push(argument.clone()),
             }
         }
     }
     let mut words = Vec::new();
-    expand(arguments, directory, 0, &mut words);
+    append_expanded_arguments(arguments, directory, 0, &mut words);
     words
 }
 

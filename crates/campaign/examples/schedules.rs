@@ -5,7 +5,7 @@
 
 use deadheat_campaign::confirm::{Baseline, Program, Stage, StageOptions};
 use deadheat_campaign::phase_one::PhaseOne;
-use deadheat_campaign::search::watched::watched;
+use deadheat_campaign::search::watched::candidate_scheduling_points;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -18,7 +18,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let hang_yields = baseline.hang_yields(&Plan::new(Mode::Schedule, Policy::Fifo));
     let mut phase = PhaseOne::default();
     phase.look(stage.executor(), hang_yields, None)?;
-    let targets = watched(phase.candidates.in_order().iter().map(|candidate| &candidate.targets));
+    let targets = candidate_scheduling_points(phase.candidates.in_order().iter().map(|candidate| &candidate.targets));
     for mode in [
         Mode::Schedule,
         Mode::Granules { per_signature: 256 },

@@ -11,39 +11,39 @@ use std::path::{Path, PathBuf};
 use tempfile::{Builder, NamedTempFile};
 
 /// The kernel's limit on the length of a chain of symbolic links.
-const MAX_LINKS: usize = 40;
+const MAX_SYMLINK_DEPTH: usize = 40;
 
 /// Gives a file new contents. If `contents` fails, a file that can be replaced stays as it was.
 pub fn write(path: &Path, contents: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    match Draft::beside(path)? {
-        Some(draft) => contents(draft.file()).and_then(|()| draft.finish()),
+    match PendingFile::create_beside_target(path)? {
+        Some(draft) => contents(draft.file()).and_then(|()| draft.commit()),
         None => contents(&File::create(path)?),
     }
 }
 
-/// A temporary file that holds the new contents of a target file until it is finished. Dropping a draft deletes it.
+/// A temporary file that holds the new contents of a target file until they are committed. Dropping it deletes the temporary file.
 #[derive(Debug)]
-pub struct Draft {
+pub struct PendingFile {
     file: NamedTempFile,
     target: PathBuf,
-    is_beside: bool,
+    is_in_target_directory: bool,
 }
 
-impl Draft {
-    /// Creates an empty draft for `path`: in the target's directory if possible, or else in the temporary directory.
-    pub fn of(path: &Path) -> io::Result<Draft> {
-        match Draft::beside(path)? {
+impl PendingFile {
+    /// Creates an empty temporary file that will replace `path`: in the target's directory if possible, or else in the temporary directory.
+    pub fn for_target(path: &Path) -> io::Result<PendingFile> {
+        match PendingFile::create_beside_target(path)? {
             Some(draft) => Ok(draft),
-            None => Ok(Draft {
+            None => Ok(PendingFile {
                 file: NamedTempFile::new()?,
                 target: path.into(),
-                is_beside: false,
+                is_in_target_directory: false,
             }),
         }
     }
 
-    fn beside(path: &Path) -> io::Result<Option<Draft>> {
-        let Some(target) = replaceable(path) else {
+    fn create_beside_target(path: &Path) -> io::Result<Option<PendingFile>> {
+        let Some(target) = resolve_replaceable_path(path) else {
             return Ok(None);
         };
         // Opening the file makes its permissions count, which a rename would ignore.
@@ -56,8 +56,8 @@ impl Draft {
         builder
             .prefix(".deadheat-")
             .permissions(PermissionsExt::from_mode(mode));
-        let file = match builder.tempfile_in(directory_of(&target)) {
-            Err(error) if old.is_some() && is_refusal(&error) => return Ok(None),
+        let file = match builder.tempfile_in(parent_directory(&target)) {
+            Err(error) if old.is_some() && is_denied_or_busy(&error) => return Ok(None),
             // The message of the original error names the draft, which means nothing to the user.
             file => file.map_err(|error| io::Error::from(error.kind()))?,
         };
@@ -67,32 +67,32 @@ impl Draft {
             let _ = std::os::unix::fs::fchown(file.as_file(), None, Some(old.gid()));
             let _ = std::os::unix::fs::fchown(file.as_file(), Some(old.uid()), None);
         }
-        Ok(Some(Draft {
+        Ok(Some(PendingFile {
             file,
             target,
-            is_beside: true,
+            is_in_target_directory: true,
         }))
     }
 
-    /// The file to write to.
+    /// The temporary file, to which the caller writes the new contents.
     pub fn file(&self) -> &File {
         self.file.as_file()
     }
 
-    /// The path at which the draft can be read before it is finished.
+    /// The path of the temporary file, at which the new contents can be read before they replace the target.
     pub fn path(&self) -> &Path {
         self.file.path()
     }
 
-    /// Puts the draft in place of its target.
-    pub fn finish(self) -> io::Result<()> {
+    /// Replaces the target with the temporary file: by a rename if possible, or else by copying the contents.
+    pub fn commit(self) -> io::Result<()> {
         // Some file systems report a full disk only now.
         self.file().sync_all()?;
         let mut draft = self.file;
-        if self.is_beside {
+        if self.is_in_target_directory {
             draft = match draft.persist(&self.target) {
                 Ok(_) => return Ok(()),
-                Err(failure) if is_refusal(&failure.error) => failure.file,
+                Err(failure) if is_denied_or_busy(&failure.error) => failure.file,
                 Err(failure) => return Err(failure.error),
             };
         }
@@ -102,21 +102,21 @@ impl Draft {
 }
 
 /// Whether the error means that a file cannot be created or renamed in the directory, while writing in place may still work.
-fn is_refusal(error: &io::Error) -> bool {
+fn is_denied_or_busy(error: &io::Error) -> bool {
     use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
     matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy)
 }
 
-fn directory_of(path: &Path) -> &Path {
+fn parent_directory(path: &Path) -> &Path {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))
 }
 
 /// Follows the symbolic links of `path`, and returns the final path if that is a regular file or does not exist.
-fn replaceable(path: &Path) -> Option<PathBuf> {
+fn resolve_replaceable_path(path: &Path) -> Option<PathBuf> {
     let mut path = path.to_path_buf();
-    for _ in 0..MAX_LINKS {
-        let directory = directory_of(&path);
+    for _ in 0..MAX_SYMLINK_DEPTH {
+        let directory = parent_directory(&path);
         // A link in /proc stands for an open file. Its holder would not see a new file of the same name.
         if directory.canonicalize().is_ok_and(|real| real.starts_with("/proc")) {
             return None;

@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-/// How often [`Budget::run`] checks whether to stop waiting.
-const POLL: Duration = Duration::from_millis(50);
+/// How often [`Budget::run_until_deadline`] checks whether to stop waiting.
+const DEADLINE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One run, input or test may use at most 1/N of a time budget that it shares with others.
-pub const LARGEST_PART: u32 = 4;
+pub const MAX_BUDGET_SHARE_DIVISOR: u32 = 4;
 /// Work that may well find nothing, or never end, may use at most 1/N of a shared time budget.
-pub const SMALL_PART: u32 = 8;
+pub const SPECULATIVE_WORK_BUDGET_DIVISOR: u32 = 8;
 /// The margin for process startup and a busy machine that is added to a time limit derived from the duration of an earlier run.
-pub const SLACK: Duration = Duration::from_secs(1);
+pub const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(1);
 
 /// A time budget: a start time, an optional total duration, and a flag by which the user's interrupt ends it early.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ impl Budget {
         }
     }
 
-    /// The first `numerator / denominator` of this budget.
+    /// A budget with the same start that ends after the fraction `numerator / denominator` of this budget's total time.
     pub fn first_part(&self, numerator: u32, denominator: u32) -> Budget {
         Budget {
             total: self.total.map(|total| total / denominator * numerator),
@@ -76,15 +76,18 @@ impl Budget {
         self.is_interrupted() || self.total.is_some_and(|total| self.elapsed() >= total)
     }
 
-    /// Does work that never checks the budget itself, and stops waiting for it when the budget is over. The abandoned
+    /// Runs `work`, which never checks the budget itself, on another thread, and returns `None` if the budget is over first. The abandoned
     /// thread goes on until the process exits, so the work must be safe to kill.
-    pub fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<Option<T>> {
+    pub fn run_until_deadline<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> std::io::Result<Option<T>> {
         let (sender, receiver) = channel();
         let thread = std::thread::Builder::new()
-            .stack_size(deadheat_confirm::workers::STACK)
+            .stack_size(deadheat_confirm::workers::WORKER_STACK_BYTES)
             .spawn(move || drop(sender.send(work())))?;
         loop {
-            match receiver.recv_timeout(POLL) {
+            match receiver.recv_timeout(DEADLINE_POLL_INTERVAL) {
                 Ok(result) => return Ok(Some(result)),
                 Err(RecvTimeoutError::Timeout) if !self.is_over() => {}
                 Err(RecvTimeoutError::Timeout) => return Ok(None),
@@ -100,8 +103,8 @@ impl Budget {
 }
 
 /// The part of the remaining time that a run must leave unused, so that what it finds can still be reproduced and confirmed.
-pub fn reserve(remaining: Duration) -> Duration {
-    (remaining / LARGEST_PART).min(Duration::from_secs(4))
+pub fn time_reserved_for_confirmation(remaining: Duration) -> Duration {
+    (remaining / MAX_BUDGET_SHARE_DIVISOR).min(Duration::from_secs(4))
 }
 
 #[cfg(test)]
@@ -112,12 +115,12 @@ mod tests {
     fn an_interrupt_ends_the_wait_for_work_that_never_returns() {
         let interrupted = Arc::new(AtomicBool::new(false));
         let budget = Budget::unlimited(interrupted.clone());
-        assert_eq!(budget.run(|| 7).unwrap(), Some(7));
+        assert_eq!(budget.run_until_deadline(|| 7).unwrap(), Some(7));
         let (_keep_open, never) = channel::<()>();
         let blocked = move || {
             interrupted.store(true, Relaxed);
             never.recv()
         };
-        assert!(budget.run(blocked).unwrap().is_none());
+        assert!(budget.run_until_deadline(blocked).unwrap().is_none());
     }
 }

@@ -19,9 +19,9 @@ mod packing;
 mod reduction;
 mod unpacked;
 
-pub use manifest::Manifest;
-pub use packing::{Caveat, PackError, Packed, pack};
-pub use unpacked::{Replayed, Unpacked, replay};
+pub use manifest::BundleManifest;
+pub use packing::{PackError, PortabilityWarning, WrittenBundle, write_bundle_of_execution};
+pub use unpacked::{BundleReplayResult, UnpackedBundle, replay_bundle};
 
 use deadheat_confirm::{RunError, StageError};
 use std::io;
@@ -48,7 +48,7 @@ pub enum BundleError {
     /// The bundle exceeds the limit on its total size or on its number of entries.
     #[error(
         "the bundle is refused: it holds more than {} GiB or {} files",
-        archive::MAX_BYTES >> 30,
+        archive::MAX_UNPACKED_BYTES >> 30,
         archive::MAX_ENTRIES
     )]
     TooLarge,
@@ -66,6 +66,6 @@ pub enum BundleError {
     Run(#[from] RunError),
 }
 
-fn damaged(why: impl ToString) -> BundleError {
+fn damaged_bundle_error(why: impl ToString) -> BundleError {
     BundleError::Damaged(why.to_string().escape_debug().to_string())
 }

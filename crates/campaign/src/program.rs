@@ -1,4 +1,4 @@
-//! The program under test: its sites, linked files and inputs.
+//! The program under test: its instrumented statements, linked files and inputs.
 
 pub mod call_sites;
 pub mod context;

@@ -1,4 +1,4 @@
-//! The verdicts: on racing pairs, deadlocks, hangs, misuses and uses of freed blocks.
+//! Decides, by further runs, whether suspected data races, deadlocks, hangs, misuses of synchronisation and uses of freed memory are real.
 
 mod attribution;
 pub mod candidate;

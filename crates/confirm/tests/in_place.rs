@@ -169,17 +169,21 @@ impl Pair {
     }
 
     fn assert_in_place(&self, count: u64) {
-        match in_place::obstacle() {
+        match in_place::why_worker_reuse_is_unavailable() {
             // The harness would capture `eprintln!`.
             Some(why) => _ = writeln!(std::io::stderr(), "skipped: {why}"),
             None => assert_eq!(
-                self.placed.made_in_place(),
+                self.placed.runs_in_reused_worker(),
                 count,
                 "{:?}",
                 (&self.fresh.program.file, &self.fresh.program.args)
             ),
         }
-        assert!(in_place::difference().is_none(), "{:?}", in_place::difference());
+        assert!(
+            in_place::reused_process_mismatch().is_none(),
+            "{:?}",
+            in_place::reused_process_mismatch()
+        );
     }
 }
 
@@ -340,7 +344,7 @@ fn handlers_files_and_descriptors_begin_anew() {
         let pair = built.pair("");
         assert_eq!(pair.ends(8), [PASSES], "{name}");
         assert!(
-            pair.placed.made_in_place() > 0 || in_place::obstacle().is_some(),
+            pair.placed.runs_in_reused_worker() > 0 || in_place::why_worker_reuse_is_unavailable().is_some(),
             "{name}"
         );
     }
@@ -518,7 +522,7 @@ fn the_tests_of_an_executable_share_their_constructors() {
         run.stderr.text().to_string()
     });
     assert!(
-        drawn.iter().all(|number| *number == drawn[0]) || in_place::obstacle().is_some(),
+        drawn.iter().all(|number| *number == drawn[0]) || in_place::why_worker_reuse_is_unavailable().is_some(),
         "{drawn:?}"
     );
 }

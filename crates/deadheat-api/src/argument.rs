@@ -1,34 +1,34 @@
-//! The arguments of operations. A scenario has only small numbers, from which they are made.
+//! The argument types of a generated test's operations. A generated call stores only small numbers, from which its arguments are made.
 
-use crate::payload::{Ledger, Payload};
+use crate::payload::{LivePayloadCounter, Payload};
 use crate::protocol::description::Domain;
 
 /// A type that an operation can take. Use a tuple for several arguments.
 ///
 /// Integers are 1, 2 or 3, and strings the same as text. For other values, map these in the operation, or implement this trait.
 pub trait Argument: 'static {
-    /// The domain of each number that [`Argument::from_numbers`] takes.
+    /// The set of allowed values for each number that [`Argument::from_numbers`] takes.
     fn domains() -> Vec<Domain>;
 
-    /// Makes the argument.
+    /// Builds the argument from the small numbers that were generated for a call.
     fn from_numbers(numbers: &mut Numbers<'_>) -> Self;
 }
 
-/// The numbers of one call.
+/// The small numbers that were generated for one call of an operation, from which its arguments are built.
 #[derive(Debug)]
 pub struct Numbers<'a> {
-    pub(crate) left: &'a [u8],
-    pub(crate) ledger: Ledger,
+    pub(crate) remaining: &'a [u8],
+    pub(crate) live_payloads: LivePayloadCounter,
 }
 
 impl Numbers<'_> {
-    /// The next number.
+    /// Removes and returns the next of the numbers that were generated for the call's arguments.
     pub fn take(&mut self) -> u8 {
         let (first, rest) = self
-            .left
+            .remaining
             .split_first()
             .expect("an argument takes more numbers than it has domains");
-        self.left = rest;
+        self.remaining = rest;
         *first
     }
 }
@@ -62,7 +62,7 @@ impl Argument for Payload {
     }
 
     fn from_numbers(numbers: &mut Numbers<'_>) -> Self {
-        Payload::counted(numbers.take(), Some(numbers.ledger))
+        Payload::with_leak_counter(numbers.take(), Some(numbers.live_payloads))
     }
 }
 

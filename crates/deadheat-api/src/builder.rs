@@ -3,36 +3,37 @@
 mod operations;
 
 use crate::argument::Argument;
-use crate::definition::{Constructor, Definition, Maker, Object};
+use crate::definition::{ConstructorFn, HandleFactory, TestDefinition, TypeErasedTestObject};
 use crate::model::Model;
 use crate::protocol::description::{Description, Kind, REVISION};
 use crate::protocol::scenario::Scenario;
-use operations::{Scope, operations, owned_operations};
+use operations::{OperationListBuilder, operations, owned_operations};
 use std::fmt::Debug;
 use std::future::Future;
 use std::marker::PhantomData;
 use std::panic::Location;
 
-/// The most serial orders of a scenario that a test names.
-const MAX_ORDERS: u64 = 5000;
+/// The maximum number of ways to order the calls of a scenario serially, for a scenario that the user writes out with `Test::scenario`.
+const MAX_SERIAL_ORDERS: u64 = 5000;
 
 /// A generated test of a structure. `S` is the object that its threads share, and `P` the pair of handles that come with it.
 #[must_use = "call `run`"]
-pub struct Test<S, P = ()>(Scope, PhantomData<(S, P)>);
+pub struct Test<S, P = ()>(OperationListBuilder, PhantomData<(S, P)>);
 
-/// The operations of a handle, which one thread owns. `drop` is one of them.
+/// A builder that lists the operations of a handle: an object that one thread owns, such as a channel's sender. `drop` is one of the
+/// operations.
 #[must_use]
-pub struct Handle<H>(Scope, PhantomData<H>);
+pub struct Handle<H>(OperationListBuilder, PhantomData<H>);
 
-/// The operations of a guard. `drop` is one of them. A thread may keep several guards, but does not use a handle while it has a guard
-/// from it.
+/// A builder that lists the operations of a guard, such as a lock guard. `drop` is one of the operations. A thread may keep several guards,
+/// but does not use a handle while it has a guard from that handle.
 #[must_use]
-pub struct Guard<G>(Scope, PhantomData<G>);
+pub struct Guard<G>(OperationListBuilder, PhantomData<G>);
 
 #[track_caller]
-fn begin(kinds: &[Kind], construct: Constructor<Vec<Object>>) -> Scope {
+fn new_test_builder(kinds: &[Kind], construct: ConstructorFn<Vec<TypeErasedTestObject>>) -> OperationListBuilder {
     let location = Location::caller();
-    let mut definition = Definition {
+    let mut definition = TestDefinition {
         description: Description {
             revision: REVISION,
             file: location.file().into(),
@@ -46,14 +47,16 @@ fn begin(kinds: &[Kind], construct: Constructor<Vec<Object>>) -> Scope {
         model: None,
     };
     kinds.iter().for_each(|kind| _ = definition.add_kind(*kind, None));
-    Scope {
+    OperationListBuilder {
         definition,
         kind: 0,
         prefix: String::new(),
     }
 }
 
-fn of_pair<A: 'static, B: 'static>(construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Constructor<Vec<Object>> {
+fn handle_pair_constructor<A: 'static, B: 'static>(
+    construct: impl Fn() -> (A, B) + Send + Sync + 'static,
+) -> ConstructorFn<Vec<TypeErasedTestObject>> {
     Box::new(move || {
         let (first, second) = construct();
         vec![Box::new(()), Box::new(first), Box::new(second)]
@@ -65,12 +68,12 @@ impl<S: Sync + 'static> Test<S> {
     #[track_caller]
     pub fn new(construct: impl Fn() -> S + Send + Sync + 'static) -> Self {
         Test(
-            begin(&[Kind::Shared], Box::new(move || vec![Box::new(construct())])),
+            new_test_builder(&[Kind::Shared], Box::new(move || vec![Box::new(construct())])),
             PhantomData,
         )
     }
 
-    /// A further constructor. Each scenario uses one of them.
+    /// Adds another named constructor of the shared object. Each generated scenario (set of concurrent calls) uses one of the constructors.
     #[track_caller]
     pub fn constructor(mut self, name: &str, construct: impl Fn() -> S + Send + Sync + 'static) -> Self {
         self.0
@@ -85,19 +88,25 @@ impl<A: Send + 'static, B: Send + 'static> Test<(), (A, B)> {
     #[track_caller]
     pub fn pair(construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Self {
         Test(
-            begin(&[Kind::Shared, Kind::Unique, Kind::Unique], of_pair(construct)),
+            new_test_builder(
+                &[Kind::Shared, Kind::Unique, Kind::Unique],
+                handle_pair_constructor(construct),
+            ),
             PhantomData,
         )
     }
 
-    /// A further constructor. Each scenario uses one of them.
+    /// Adds another named constructor of the pair of handles. Each generated scenario (set of concurrent calls) uses one of the
+    /// constructors.
     #[track_caller]
     pub fn constructor(mut self, name: &str, construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Self {
-        self.0.definition.add_constructor(name, of_pair(construct));
+        self.0
+            .definition
+            .add_constructor(name, handle_pair_constructor(construct));
         self
     }
 
-    /// Names the first handle, and lists its operations.
+    /// Names the first of the two handles that the constructor returns, and lists its operations.
     #[track_caller]
     pub fn first(self, name: &str, list: impl FnOnce(Handle<A>) -> Handle<A>) -> Self {
         Test(
@@ -106,7 +115,7 @@ impl<A: Send + 'static, B: Send + 'static> Test<(), (A, B)> {
         )
     }
 
-    /// The same for the second.
+    /// Names the second of the two handles that the constructor returns, and lists its operations.
     #[track_caller]
     pub fn second(self, name: &str, list: impl FnOnce(Handle<B>) -> Handle<B>) -> Self {
         Test(
@@ -127,7 +136,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
         make: impl Fn(&'static S) -> H + Clone + Send + Sync + 'static,
         list: impl FnOnce(Handle<H>) -> Handle<H>,
     ) -> Self {
-        let maker = || -> Maker {
+        let maker = || -> HandleFactory {
             let make = make.clone();
             Box::new(move |holdings| Some(Box::new(make(holdings.shared()?))))
         };
@@ -137,7 +146,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
         )
     }
 
-    /// What must be true of the shared object when the threads have ended.
+    /// Adds a named condition that must be true of the shared object when the threads have ended.
     pub fn invariant(mut self, name: &str, holds: impl Fn(&S) -> bool + Send + Sync + 'static) -> Self {
         let name = name.to_owned();
         self.0.definition.invariants.push(Box::new(move |holdings| {
@@ -190,7 +199,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
         self
     }
 
-    /// Does not compare the results of any operation so far, as for a cache that may evict at any time.
+    /// Ignores the results of all operations listed so far when runs are compared, as a cache that may evict at any time needs.
     pub fn ignore_results(mut self) -> Self {
         self.0
             .definition
@@ -212,7 +221,8 @@ impl<S: Sync + 'static, P> Test<S, P> {
         self
     }
 
-    /// Lets a call of this operation stay blocked although a new one would return.
+    /// Allows a call of this operation to stay blocked even though a new call of it would return. This is then not reported as a lost
+    /// wake-up.
     #[track_caller]
     pub fn may_block(mut self, name: &str) -> Self {
         for operation in self.0.definition.named(name) {
@@ -221,7 +231,8 @@ impl<S: Sync + 'static, P> Test<S, P> {
         self
     }
 
-    /// Lets payloads outlive the structure, as with deferred reclamation.
+    /// Allows `Payload` values to stay undropped after the structure is dropped, as with deferred reclamation. This is then not reported as
+    /// a leak.
     pub fn may_leak(mut self) -> Self {
         self.0.definition.description.may_leak = true;
         self
@@ -235,8 +246,8 @@ impl<S: Sync + 'static, P> Test<S, P> {
         let test = &mut self.0.definition.description;
         match Scenario::parse(text, test) {
             Err(error) => panic!("the scenario cannot be read: {error}"),
-            Ok(scenario) if scenario.orders() > MAX_ORDERS => {
-                panic!("the scenario has more than {MAX_ORDERS} serial orders")
+            Ok(scenario) if scenario.orders() > MAX_SERIAL_ORDERS => {
+                panic!("the scenario has more than {MAX_SERIAL_ORDERS} serial orders")
             }
             Ok(scenario) if !scenario.is_valid(test) => {
                 panic!(
@@ -257,7 +268,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
         let test = &mut self.0.definition.description;
         assert!(!test.operations.is_empty(), "the test has no operations");
         test.lines.1 = Location::caller().line();
-        if let Err(report) = crate::request::serve(self.0.definition) {
+        if let Err(report) = crate::request::run_requested_or_stress_test(self.0.definition) {
             panic!("{report}");
         }
     }
@@ -306,7 +317,7 @@ impl<H: Send + 'static> Handle<H> {
         list: impl FnOnce(Handle<D>) -> Handle<D>,
     ) -> Self {
         let kind = self.0.kind;
-        let maker = || -> Maker {
+        let maker = || -> HandleFactory {
             let make = make.clone();
             Box::new(move |holdings| Some(Box::new(make(holdings.borrow(kind)?))))
         };
@@ -320,13 +331,13 @@ impl<H: Send + 'static> Handle<H> {
 impl<G: 'static> Guard<G> {
     owned_operations!(G);
 
-    /// An operation on the guard.
+    /// Adds an operation that a thread can call on the guard while it holds it.
     #[track_caller]
     pub fn op<R: Debug>(self, name: &str, body: impl Fn(&'static mut G) -> R + Send + Sync + 'static) -> Self {
         self.op_with(name, move |guard, ()| body(guard))
     }
 
-    /// The same with an argument.
+    /// Adds an operation with an argument that a thread can call on the guard while it holds it.
     #[track_caller]
     pub fn op_with<A: Argument, R: Debug>(
         mut self,

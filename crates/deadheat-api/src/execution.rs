@@ -1,12 +1,13 @@
-//! Executes a scenario once. The calling thread makes the structure, the prefix and the suffix.
+//! Executes a scenario (the calls that each thread makes) once. The calling thread constructs the structure under test, and makes the calls
+//! that come before and after the concurrent threads.
 //!
-//! Each thread gets the handles that it uses before it starts, and gives back those that are left when it ends.
+//! Each thread gets the handles that it uses before it starts, and returns those that are left when it ends.
 
 use crate::argument::Numbers;
-use crate::definition::{Definition, Holdings};
-use crate::hooks::Counter;
-use crate::log::Log;
-use crate::payload::Ledger;
+use crate::definition::{ObjectsAvailableToThread, TestDefinition};
+use crate::hooks::UninstrumentedCounter;
+use crate::log::CallEventLog;
+use crate::payload::LivePayloadCounter;
 use crate::protocol::description::Kind;
 use crate::protocol::history::{Note, SKIPPED};
 use crate::protocol::scenario::Scenario;
@@ -14,48 +15,51 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Decides when the calls of an execution begin.
-pub(crate) trait Pace: Sync {
-    /// Returns when this part may make its next call, with these holdings.
-    fn before(&self, _part: usize, _is_first: bool, _holdings: &Holdings) {}
+pub(crate) trait CallPacer: Sync {
+    /// Blocks until this part of the scenario (a thread, or the calls before or after the threads) may make its next call.
+    fn wait_before_call(&self, _part: usize, _is_first: bool, _holdings: &ObjectsAvailableToThread) {}
 
-    /// The part's call has ended.
-    fn after(&self, _part: usize, _has_panicked: bool) {}
+    /// Called when a call of this part of the scenario (a thread, or the calls before or after the threads) has returned or panicked.
+    fn on_call_ended(&self, _part: usize, _has_panicked: bool) {}
 
-    /// Returns when a thread that has made its calls may end.
-    fn before_exit(&self) {}
+    /// Blocks until a thread that has made all its calls may exit.
+    fn wait_before_thread_exit(&self) {}
 }
 
-pub(crate) struct Execution<'a> {
-    pub definition: &'a Definition,
+pub(crate) struct ScenarioExecutor<'a> {
+    pub definition: &'a TestDefinition,
     pub scenario: &'a Scenario,
-    pub log: &'a Log,
-    pub pace: &'a dyn Pace,
+    pub log: &'a CallEventLog,
+    pub pace: &'a dyn CallPacer,
     pub checks_invariants: bool,
 }
 
-pub(crate) fn message(panic: &(dyn Any + Send)) -> &str {
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied())
         .unwrap_or("a panic without a message")
 }
 
-impl Execution<'_> {
+impl ScenarioExecutor<'_> {
     pub fn run(&self) {
-        let (ledger, kinds): (Ledger, _) = (Box::leak(Box::new(Counter::new(0))), self.definition.makers.len());
+        let (ledger, kinds): (LivePayloadCounter, _) = (
+            Box::leak(Box::new(UninstrumentedCounter::new(0))),
+            self.definition.makers.len(),
+        );
         let mut own: Vec<_> = self.definition.constructors[self.scenario.constructor]()
             .into_iter()
             .map(Some)
             .collect();
         own.resize_with(kinds, || None);
         let shared = own[0].take().expect("the constructor makes the shared object");
-        let mut main = Holdings { shared: &*shared, own };
-        self.on_main(0, &mut main, ledger);
-        let given = self.distribute(&mut main);
-        let mut returned: Vec<Holdings> = std::thread::scope(|scope| {
+        let mut main = ObjectsAvailableToThread { shared: &*shared, own };
+        self.make_calls_on_main_thread(0, &mut main, ledger);
+        let given = self.distribute_handles_to_threads(&mut main);
+        let mut returned: Vec<ObjectsAvailableToThread> = std::thread::scope(|scope| {
             let start = |(part, mut holdings)| {
                 scope.spawn(move || {
-                    self.make_calls(part, &mut holdings, ledger);
-                    self.pace.before_exit();
+                    self.execute_and_log_calls(part, &mut holdings, ledger);
+                    self.pace.wait_before_thread_exit();
                     holdings
                 })
             };
@@ -73,7 +77,7 @@ impl Execution<'_> {
             .iter()
             .filter(|_| self.checks_invariants)
             .for_each(|check| check(&main));
-        self.on_main(self.scenario.suffix(), &mut main, ledger);
+        self.make_calls_on_main_thread(self.scenario.suffix(), &mut main, ledger);
         // A handle may borrow from one of an earlier kind.
         returned.push(main);
         (0..kinds)
@@ -83,7 +87,7 @@ impl Execution<'_> {
         self.log.note(Note::End, ledger.add(0).max(0) as usize, "");
     }
 
-    fn on_main(&self, part: usize, main: &mut Holdings, ledger: Ledger) {
+    fn make_calls_on_main_thread(&self, part: usize, main: &mut ObjectsAvailableToThread, ledger: LivePayloadCounter) {
         let test = &self.definition.description;
         for (kind, make) in self.definition.makers.iter().enumerate() {
             if matches!(test.kinds[kind], Kind::Derived(_))
@@ -93,16 +97,17 @@ impl Execution<'_> {
                 main.own[kind] = make.as_ref().and_then(|make| make(main));
             }
         }
-        self.make_calls(part, main, ledger);
+        self.execute_and_log_calls(part, main, ledger);
     }
 
-    /// The last thread that uses a kind gets the main thread's handle, so that no hidden one keeps a channel open.
-    fn distribute(&self, main: &mut Holdings) -> Vec<Holdings> {
-        let empty = |_| Holdings {
+    /// Gives each thread the handles that it uses. The last thread that uses a kind of handle gets the main thread's own, so that no hidden
+    /// handle keeps a channel open.
+    fn distribute_handles_to_threads(&self, main: &mut ObjectsAvailableToThread) -> Vec<ObjectsAvailableToThread> {
+        let empty = |_| ObjectsAvailableToThread {
             shared: main.shared,
             own: main.own.iter().map(|_| None).collect(),
         };
-        let mut given: Vec<Holdings> = self.scenario.threads().iter().map(empty).collect();
+        let mut given: Vec<ObjectsAvailableToThread> = self.scenario.threads().iter().map(empty).collect();
         for (kind, make) in self.definition.makers.iter().enumerate().skip(1).rev() {
             let users = Vec::from_iter(
                 (0..given.len()).filter(|thread| self.scenario.needs(thread + 1, kind, &self.definition.description)),
@@ -119,7 +124,7 @@ impl Execution<'_> {
         given
     }
 
-    fn make_calls(&self, part: usize, holdings: &mut Holdings, ledger: Ledger) {
+    fn execute_and_log_calls(&self, part: usize, holdings: &mut ObjectsAvailableToThread, ledger: LivePayloadCounter) {
         let (test, start) = (&self.definition.description, self.scenario.start_of(part));
         // The guards that newer ones of their kinds cover.
         let mut covered = Vec::new();
@@ -128,11 +133,11 @@ impl Execution<'_> {
             if let Some(kind) = operation.produces.filter(|kind| test.is_guard(*kind)) {
                 covered.push((kind, holdings.own[kind].take()));
             }
-            self.pace.before(part, number == start, holdings);
+            self.pace.wait_before_call(part, number == start, holdings);
             self.log.note(Note::Call, number, "");
             let mut numbers = Numbers {
-                left: &call.arguments,
-                ledger,
+                remaining: &call.arguments,
+                live_payloads: ledger,
             };
             let body = (!call.is_omitted).then_some(&self.definition.bodies[call.operation]);
             let result = catch_unwind(AssertUnwindSafe(|| body?(holdings, &mut numbers)));
@@ -146,9 +151,9 @@ impl Execution<'_> {
                 Ok(result) => self
                     .log
                     .note(Note::Return, number, result.as_deref().unwrap_or(SKIPPED)),
-                Err(panic) => self.log.note(Note::Panic, number, message(&**panic)),
+                Err(panic) => self.log.note(Note::Panic, number, panic_message(&**panic)),
             }
-            self.pace.after(part, result.is_err());
+            self.pace.on_call_ended(part, result.is_err());
         }
     }
 }

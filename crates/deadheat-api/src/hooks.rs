@@ -15,11 +15,12 @@ unsafe fn dlsym(_: *mut c_void, _: *const c_char) -> *mut c_void {
     std::ptr::null_mut()
 }
 
-/// The runtime's table, `deadheat_scenario_hooks`.
+/// The table of functions that deadheat's runtime exports to generated tests as `deadheat_scenario_hooks`.
 #[derive(Debug)]
 #[repr(C)]
-pub(crate) struct Hooks {
-    /// Takes a test's description, and returns its request: null in a native run, and empty if the test has nothing to do.
+pub(crate) struct ScenarioRuntimeHooks {
+    /// Sends a test's description to deadheat, and returns what deadheat asks the test to execute: null in a native run, and empty if the
+    /// test has nothing to do.
     begin: unsafe extern "C" fn(*const u8, usize) -> *const c_char,
     note: unsafe extern "C" fn(u8, u64, *const u8, usize),
     /// Adds to a counter, and returns its old value.
@@ -27,24 +28,25 @@ pub(crate) struct Hooks {
 }
 
 thread_local! {
-    static HOOKS: std::cell::Cell<Option<Option<&'static Hooks>>> = const { std::cell::Cell::new(None) };
+    static CACHED_RUNTIME_HOOKS: std::cell::Cell<Option<Option<&'static ScenarioRuntimeHooks>>> = const { std::cell::Cell::new(None) };
 }
 
-impl Hooks {
-    /// Each thread looks them up for itself, since a shared cache would synchronise.
-    pub fn get() -> Option<&'static Hooks> {
+impl ScenarioRuntimeHooks {
+    /// The functions of deadheat's runtime, if the program has them. Each thread looks them up for itself, since a shared cache would
+    /// synchronise threads.
+    pub fn get() -> Option<&'static ScenarioRuntimeHooks> {
         // SAFETY: a C string, and the runtime's constant of this type.
         let look_up = || unsafe {
             dlsym(std::ptr::null_mut(), c"deadheat_scenario_hooks".as_ptr())
-                .cast::<Hooks>()
+                .cast::<ScenarioRuntimeHooks>()
                 .as_ref()
         };
-        let hooks = HOOKS.get().unwrap_or_else(look_up);
-        HOOKS.set(Some(hooks));
+        let hooks = CACHED_RUNTIME_HOOKS.get().unwrap_or_else(look_up);
+        CACHED_RUNTIME_HOOKS.set(Some(hooks));
         hooks
     }
 
-    /// The request for this test; none in a native run.
+    /// Sends the test's description to deadheat, and returns what deadheat asks the test to execute. `None` in a native run.
     pub fn begin(&self, description: &str) -> Option<String> {
         // SAFETY: a string with its length; the runtime returns null or a C string.
         unsafe {
@@ -59,19 +61,19 @@ impl Hooks {
     }
 }
 
-/// An atomic counter that deadheat does not see.
+/// An atomic counter whose accesses deadheat does not see, so that they neither synchronise threads nor are scheduling points.
 #[derive(Debug)]
-pub(crate) struct Counter(UnsafeCell<i64>, Option<&'static Hooks>);
+pub(crate) struct UninstrumentedCounter(UnsafeCell<i64>, Option<&'static ScenarioRuntimeHooks>);
 
 // SAFETY: it is only accessed atomically.
-unsafe impl Sync for Counter {}
+unsafe impl Sync for UninstrumentedCounter {}
 
-impl Counter {
-    pub fn new(value: i64) -> Counter {
-        Counter(value.into(), Hooks::get())
+impl UninstrumentedCounter {
+    pub fn new(value: i64) -> UninstrumentedCounter {
+        UninstrumentedCounter(value.into(), ScenarioRuntimeHooks::get())
     }
 
-    /// Returns the old value.
+    /// Atomically adds `amount` to the counter, and returns the old value.
     pub fn add(&self, amount: i64) -> i64 {
         // SAFETY: an aligned integer, which both ways access atomically.
         unsafe {

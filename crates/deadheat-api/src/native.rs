@@ -2,46 +2,49 @@
 
 mod panics;
 
-use crate::definition::{Definition, Holdings};
-use crate::execution::{Execution, Pace, message};
-use crate::log::Log;
+use crate::definition::{ObjectsAvailableToThread, TestDefinition};
+use crate::execution::{CallPacer, ScenarioExecutor, panic_message};
+use crate::log::CallEventLog;
 use crate::protocol::check::{Check, SerialRuns, Verdict};
 use crate::protocol::description::Description;
 use crate::protocol::generate::Generator;
 use crate::protocol::history::History;
 use crate::protocol::scenario::Scenario;
 use crate::protocol::{orders, table};
-use crate::serial::{Exits, Serial};
+use crate::serial::{SerialOrderRunner, ThreadExitTiming};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-const DURATION: Duration = Duration::from_secs(1);
-const SCENARIOS: usize = 64;
-/// The executions of all scenarios together.
-const EXECUTIONS: usize = 3200;
-/// The steps in each part of the scenarios, in turn.
-const SHAPES: [&[usize]; 5] = [
+const STRESS_TEST_DURATION: Duration = Duration::from_secs(1);
+const MAX_RANDOM_SCENARIOS: usize = 64;
+/// The maximum number of concurrent executions in the stress test, divided evenly among its scenarios.
+const MAX_TOTAL_EXECUTIONS: usize = 3200;
+/// The sizes of the random scenarios, used in rotation. Each lists the number of steps before the threads start, in each thread, and after
+/// they end.
+const SCENARIO_STEP_COUNTS: [&[usize]; 5] = [
     &[0, 1, 1, 1],
     &[1, 1, 1, 2],
     &[0, 2, 2, 1],
     &[1, 2, 1, 2],
     &[1, 1, 1, 1, 1],
 ];
-const MAX_ORDERS: u64 = 40;
-/// A serial call counts as blocked after the first time. A busy machine can cause that, so a failure must hold with the second too.
-const PATIENCE: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(250)];
-/// The scenarios that get the second patience if none runs with the first.
-const RETRIES: usize = 4;
+const MAX_SERIAL_ORDERS: u64 = 40;
+/// A short and a long timeout after which a call in a serial run counts as blocked. A busy machine can exceed the short one, so a failure
+/// must also hold with the long one.
+const BLOCKED_CALL_TIMEOUTS: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(250)];
+/// The number of scenarios that are retried with the long timeout for blocked calls, if all seem to block with the short one.
+const MAX_RETRIED_SCENARIOS: usize = 4;
 /// A concurrent execution counts as stuck after this time.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const STUCK_EXECUTION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Lets the threads begin together. It counts those that have not arrived.
-struct Together(AtomicUsize, usize);
+/// A spin barrier that makes the threads begin their first calls together. Holds the number of threads that have not arrived, and the
+/// number of all threads.
+struct StartBarrier(AtomicUsize, usize);
 
-impl Pace for Together {
-    fn before(&self, part: usize, is_first: bool, _: &Holdings) {
+impl CallPacer for StartBarrier {
+    fn wait_before_call(&self, part: usize, is_first: bool, _: &ObjectsAvailableToThread) {
         if is_first && (1..=self.1).contains(&part) {
             self.0.fetch_sub(1, Ordering::Relaxed);
             while self.0.load(Ordering::Relaxed) > 0 {
@@ -51,23 +54,24 @@ impl Pace for Together {
     }
 }
 
-/// The serial runs that were made with one patience.
-struct Specification<'a> {
-    definition: &'a Arc<Definition>,
-    patience: Duration,
-    known: HashMap<Scenario, Option<SerialRuns>>,
+/// The cached serial runs of scenarios, all made with the same timeout for blocked calls.
+struct NativeSerialRunCache<'a> {
+    definition: &'a Arc<TestDefinition>,
+    blocked_call_timeout: Duration,
+    runs_by_scenario: HashMap<Scenario, Option<SerialRuns>>,
     /// The report of a serial run that has panicked.
     panic: Option<String>,
 }
 
-impl Specification<'_> {
-    /// None if one of them ends with a blocked call or panics. Without deadheat's clock, such a scenario is not worth its waits.
-    fn runs(&mut self, scenario: &Scenario) -> Option<SerialRuns> {
-        let run = |(order, exits): (Vec<usize>, Exits)| {
+impl NativeSerialRunCache<'_> {
+    /// The serial runs of a scenario in every order of its calls. `None` if one ends with a blocked call or panics: without deadheat's
+    /// virtual clock, such a scenario is not worth its waits.
+    fn cached_serial_runs(&mut self, scenario: &Scenario) -> Option<SerialRuns> {
+        let run = |(order, exits): (Vec<usize>, ThreadExitTiming)| {
             let attempt = |patience| {
-                let log = Log::new(None, scenario.calls().count());
+                let log = CallEventLog::new(None, scenario.calls().count());
                 let (definition, order) = (self.definition, &order);
-                Serial {
+                SerialOrderRunner {
                     definition,
                     scenario,
                     order,
@@ -78,26 +82,40 @@ impl Specification<'_> {
                 .run(vec![log], || ())
                 .0
             };
-            let (earlier_panics, mut history) = (panics::count(), attempt(self.patience));
-            if history.leaked.is_none() && panics::count() > earlier_panics {
-                history = attempt(PATIENCE[1]);
+            let (earlier_panics, mut history) = (panics::panic_count(), attempt(self.blocked_call_timeout));
+            if history.leaked.is_none() && panics::panic_count() > earlier_panics {
+                history = attempt(BLOCKED_CALL_TIMEOUTS[1]);
             }
             if let Some((_, message)) = history.panic() {
                 let failure = format!("a serial run panics: {message}");
-                self.panic = Some(report(&failure, &self.definition.description, scenario, &history));
+                self.panic = Some(format_failure_report(
+                    &failure,
+                    &self.definition.description,
+                    scenario,
+                    &history,
+                ));
             }
             (history.leaked.is_some() && history.panic().is_none()).then_some(history)
         };
         // The repetition also shows the results that depend on thread numbers.
-        let all = || orders::all(scenario).into_iter().map(|order| (order, Exits::Early));
-        self.known
+        let all = || {
+            orders::all(scenario)
+                .into_iter()
+                .map(|order| (order, ThreadExitTiming::Early))
+        };
+        self.runs_by_scenario
             .entry(scenario.clone())
-            .or_insert_with(|| all().chain([(orders::first(scenario), Exits::Late)]).map(run).collect())
+            .or_insert_with(|| {
+                all()
+                    .chain([(orders::first(scenario), ThreadExitTiming::Late)])
+                    .map(run)
+                    .collect()
+            })
             .clone()
     }
 }
 
-fn scenarios(test: &Description) -> Vec<Scenario> {
+fn stress_test_scenarios(test: &Description) -> Vec<Scenario> {
     if !test.scenarios.is_empty() {
         return test
             .scenarios
@@ -106,40 +124,43 @@ fn scenarios(test: &Description) -> Vec<Scenario> {
             .collect();
     }
     let mut generator = Generator::new(test, 0);
-    let random = SHAPES
+    let random = SCENARIO_STEP_COUNTS
         .iter()
         .cycle()
-        .take(SCENARIOS)
+        .take(MAX_RANDOM_SCENARIOS)
         .filter_map(|steps| generator.scenario(steps));
     // A call beside a guard may block its own thread, which would be left behind.
     random
-        .filter(|scenario| scenario.orders() <= MAX_ORDERS && !scenario.is_nested(test))
+        .filter(|scenario| scenario.orders() <= MAX_SERIAL_ORDERS && !scenario.is_nested(test))
         .collect()
 }
 
-/// Returns the report of the first failure.
-pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
+/// Runs the test's scenarios on real threads for about a second. The error is the report of the first failure.
+pub(crate) fn run_stress_test(definition: &Arc<TestDefinition>) -> Result<(), String> {
     let (test, begun) = (&definition.description, Instant::now());
-    let mut specifications = PATIENCE.map(|patience| Specification {
+    let mut specifications = BLOCKED_CALL_TIMEOUTS.map(|patience| NativeSerialRunCache {
         definition,
-        patience,
-        known: HashMap::new(),
+        blocked_call_timeout: patience,
+        runs_by_scenario: HashMap::new(),
         panic: None,
     });
-    let (scenarios, mut executions) = (scenarios(test), 0);
-    let is_late = |executions: usize| executions > 0 && begun.elapsed() > DURATION;
+    let (scenarios, mut executions) = (stress_test_scenarios(test), 0);
+    let is_late = |executions: usize| executions > 0 && begun.elapsed() > STRESS_TEST_DURATION;
     // If every scenario seems to block, a busy machine may be the cause.
-    let retries = scenarios.iter().take(RETRIES).map(|scenario| (1, scenario));
+    let retries = scenarios
+        .iter()
+        .take(MAX_RETRIED_SCENARIOS)
+        .map(|scenario| (1, scenario));
     for (patience, scenario) in scenarios.iter().map(|scenario| (0, scenario)).chain(retries) {
         if patience > 0 && executions > 0 {
             break;
         }
-        if is_late(executions) || specifications[patience].runs(scenario).is_none() {
+        if is_late(executions) || specifications[patience].cached_serial_runs(scenario).is_none() {
             specifications[patience].panic.take().map_or(Ok(()), Err)?;
             continue;
         }
-        for _ in 0..EXECUTIONS.div_ceil(scenarios.len()) {
-            let (history, panic) = execute(definition, scenario);
+        for _ in 0..MAX_TOTAL_EXECUTIONS.div_ceil(scenarios.len()) {
+            let (history, panic) = execute_concurrently(definition, scenario);
             let check = Check {
                 test,
                 scenario,
@@ -148,13 +169,13 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
                 excused: &[],
             };
             let failure = panic.or_else(|| {
-                let failures = specifications
-                    .iter_mut()
-                    .map(|known| failure(check.verdict(&mut |scenario: &Scenario| known.runs(scenario))));
+                let failures = specifications.iter_mut().map(|known| {
+                    failure_message(check.verdict(&mut |scenario: &Scenario| known.cached_serial_runs(scenario)))
+                });
                 failures.collect::<Option<Vec<_>>>()?.pop().map(String::from)
             });
             if let Some(failure) = failure {
-                return Err(report(&failure, test, scenario, &history));
+                return Err(format_failure_report(&failure, test, scenario, &history));
             }
             executions += 1;
             if is_late(executions) {
@@ -170,7 +191,7 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
     Ok(())
 }
 
-fn failure(verdict: Verdict) -> Option<&'static str> {
+fn failure_message(verdict: Verdict) -> Option<&'static str> {
     match verdict {
         Verdict::Allowed | Verdict::Unknown => None,
         Verdict::WrongResults => Some("no serial order of the calls gives these results"),
@@ -179,18 +200,18 @@ fn failure(verdict: Verdict) -> Option<&'static str> {
     }
 }
 
-/// The history of one concurrent execution, and the message of its panic.
-fn execute(definition: &Arc<Definition>, scenario: &Scenario) -> (History, Option<String>) {
+/// Executes a scenario once on real threads. Returns the history of its calls, and the message of its panic if it had one.
+fn execute_concurrently(definition: &Arc<TestDefinition>, scenario: &Scenario) -> (History, Option<String>) {
     let (log, (sender, receiver)) = (
-        Arc::new(Log::new(None, scenario.calls().count())),
+        Arc::new(CallEventLog::new(None, scenario.calls().count())),
         mpsc::channel::<()>(),
     );
     let own = (definition.clone(), scenario.clone(), log.clone(), sender);
     let main = std::thread::spawn(move || {
         let (definition, scenario, log, _sender) = own;
         let starting = scenario.threads().iter().filter(|calls| !calls.is_empty()).count();
-        let pace = Together(starting.into(), scenario.threads().len());
-        Execution {
+        let pace = StartBarrier(starting.into(), scenario.threads().len());
+        ScenarioExecutor {
             definition: &definition,
             scenario: &scenario,
             log: &log,
@@ -199,13 +220,13 @@ fn execute(definition: &Arc<Definition>, scenario: &Scenario) -> (History, Optio
         }
         .run();
     });
-    let has_ended = receiver.recv_timeout(TIMEOUT) != Err(mpsc::RecvTimeoutError::Timeout);
+    let has_ended = receiver.recv_timeout(STUCK_EXECUTION_TIMEOUT) != Err(mpsc::RecvTimeoutError::Timeout);
     let outside_calls = has_ended.then(|| main.join().err()).flatten();
     let history = log.close();
     let panic = history
         .panic()
         .map(|(_, text)| text)
-        .or(outside_calls.as_deref().map(message))
+        .or(outside_calls.as_deref().map(panic_message))
         .map(String::from);
     let is_stuck_outside = !has_ended && !history.has_pending();
     (
@@ -214,7 +235,7 @@ fn execute(definition: &Arc<Definition>, scenario: &Scenario) -> (History, Optio
     )
 }
 
-fn report(failure: &str, test: &Description, scenario: &Scenario, history: &History) -> String {
+fn format_failure_report(failure: &str, test: &Description, scenario: &Scenario, history: &History) -> String {
     let mut cells = vec![Vec::new(); scenario.parts.len()];
     for ((part, call), entry) in scenario.calls().zip(&history.entries) {
         cells[part].push(table::cell(&call.text(test), &entry.outcome));

@@ -1,20 +1,20 @@
-//! A value to put into a structure, which checks how it is dropped.
+//! A test value to store in the data structure under test. It detects double drops, use after drop, and leaks.
 
-use crate::hooks::Counter;
+use crate::hooks::UninstrumentedCounter;
 use std::cell::UnsafeCell;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 /// Counts the live payloads of one execution.
-pub(crate) type Ledger = &'static Counter;
+pub(crate) type LivePayloadCounter = &'static UninstrumentedCounter;
 
-/// It is never freed, so that a use after the drop can be reported.
-struct State {
-    is_alive: Counter,
-    /// Plain memory, so that a payload that changes threads without synchronisation has a data race.
+/// The heap state of a `Payload`. This is never freed, so that a use after the drop can be reported.
+struct PayloadState {
+    is_alive: UninstrumentedCounter,
+    /// The payload's number. It is plain memory, so that a payload that changes threads without synchronisation has a data race.
     number: UnsafeCell<u8>,
-    ledger: Option<Ledger>,
+    live_payloads: Option<LivePayloadCounter>,
 }
 
 /// A value with a number. It panics if it is dropped twice or used afterwards.
@@ -22,7 +22,7 @@ struct State {
 /// As an argument, each has a number of its own, and the test fails if it is never dropped although serial runs drop it.
 pub struct Payload(
     /// Unlike a reference, a pointer may be in a slot that a library has made with `mem::zeroed` or `mem::uninitialized`.
-    *const State,
+    *const PayloadState,
 );
 
 // SAFETY: the number is only written through the last reference, as in a `Box`.
@@ -31,32 +31,32 @@ unsafe impl Send for Payload {}
 unsafe impl Sync for Payload {}
 
 impl Payload {
-    /// A payload for a constructor. It is not checked for leaks.
+    /// Creates a payload with this number, for use in a test's constructor. Such a payload is not checked for leaks.
     pub fn new(number: u8) -> Payload {
-        Payload::counted(number, None)
+        Payload::with_leak_counter(number, None)
     }
 
-    pub(crate) fn counted(number: u8, ledger: Option<Ledger>) -> Payload {
+    pub(crate) fn with_leak_counter(number: u8, ledger: Option<LivePayloadCounter>) -> Payload {
         ledger.into_iter().for_each(|ledger| _ = ledger.add(1));
-        Payload(Box::leak(Box::new(State {
-            is_alive: Counter::new(1),
+        Payload(Box::leak(Box::new(PayloadState {
+            is_alive: UninstrumentedCounter::new(1),
             number: number.into(),
-            ledger,
+            live_payloads: ledger,
         })))
     }
 
-    fn state(&self) -> &'static State {
+    fn heap_state(&self) -> &'static PayloadState {
         // SAFETY: it is never freed.
         unsafe { &*self.0 }
     }
 
-    /// Its number.
+    /// The payload's number. Panics if the payload has already been dropped.
     #[track_caller]
     pub fn get(&self) -> u8 {
         // SAFETY: only `drop` writes it.
-        let number = unsafe { *self.state().number.get() };
+        let number = unsafe { *self.heap_state().number.get() };
         assert!(
-            self.state().is_alive.add(0) == 1,
+            self.heap_state().is_alive.add(0) == 1,
             "a payload is used after it was dropped"
         );
         number
@@ -67,18 +67,21 @@ impl Drop for Payload {
     fn drop(&mut self) {
         // A second panic would abort the process and hide the first.
         assert!(
-            self.state().is_alive.add(-1) == 1 || std::thread::panicking(),
+            self.heap_state().is_alive.add(-1) == 1 || std::thread::panicking(),
             "a payload is dropped twice"
         );
         // SAFETY: this is the last reference.
-        unsafe { *self.state().number.get() = 0 };
-        self.state().ledger.into_iter().for_each(|ledger| _ = ledger.add(-1));
+        unsafe { *self.heap_state().number.get() = 0 };
+        self.heap_state()
+            .live_payloads
+            .into_iter()
+            .for_each(|ledger| _ = ledger.add(-1));
     }
 }
 
 impl Clone for Payload {
     fn clone(&self) -> Payload {
-        Payload::counted(self.get(), self.state().ledger)
+        Payload::with_leak_counter(self.get(), self.heap_state().live_payloads)
     }
 }
 

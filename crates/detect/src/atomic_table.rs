@@ -10,25 +10,26 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
 /// The index of a granule's state in the table of atomic locations.
-pub(crate) type Place = u32;
+pub(crate) type GranuleStateIndex = u32;
 
-/// The state index of every granule of which nothing is known. That state stays empty.
-const ABSENT: Place = 0;
-/// The index of the one state that all granules share which were added after the table reached its limit.
-const OVERFLOW: Place = 1;
+/// The state index of every granule (8-byte block) that has no recorded synchronisation state. The state at this index stays empty.
+const EMPTY_STATE_INDEX: GranuleStateIndex = 0;
+/// The index of the single state that is shared by all granules (8-byte blocks) added after the table reached its limit.
+const OVERFLOW_STATE_INDEX: GranuleStateIndex = 1;
 
 /// The number of 8-byte granules in a line, the unit in which the table maps addresses to states.
-const LINE_GRANULES: usize = 16;
-const LINE_BYTES: u64 = 8 * LINE_GRANULES as u64;
-/// The size of the cache of recently used lines, which are found without hashing.
-const RECENT_LINES: usize = 16;
+const GRANULES_PER_LINE: usize = 16;
+const BYTES_PER_LINE: u64 = 8 * GRANULES_PER_LINE as u64;
+/// The number of entries in the cache of recently used lines (128-byte blocks of addresses), which are found without hashing.
+const LINE_CACHE_SLOTS: usize = 16;
 /// The number of buckets in the counting filter that lets most frees skip the hash table look-up.
-const FILTER: usize = 4096;
+const COUNTING_FILTER_BUCKETS: usize = 4096;
 
 #[derive(Default)]
-struct State {
+struct RefCountedGranuleState {
     granule: Granule,
-    /// The reference count: the granules that have this state, plus the cached fenced writes that refer to it.
+    /// The reference count: the granules (8-byte blocks) that have this state, plus the entries of the `FencedWrites` cache that refer to
+    /// it.
     references: u32,
 }
 
@@ -38,28 +39,29 @@ pub(crate) struct Atomics {
     pub limit: usize,
     /// The number of operations on granules that got no state of their own, because the table had reached its limit.
     pub overflowed: u64,
-    /// How often a state index may have changed its meaning: its state was freed, or a cached fenced write that referred to it was evicted.
-    pub reuses: u64,
-    states: Vec<State>,
-    vacant: Vec<Place>,
+    /// The number of times that a state index may have changed its meaning: its state was freed, or an entry of the `FencedWrites` cache
+    /// that referred to it was evicted.
+    pub index_reuse_count: u64,
+    states: Vec<RefCountedGranuleState>,
+    free_state_indices: Vec<GranuleStateIndex>,
     /// For each line of memory, the state indices of its granules. The first element stands for every line without a state.
-    lines: Vec<[Place; LINE_GRANULES]>,
-    vacant_lines: Vec<u32>,
-    /// Indices of `lines`, by address divided by [`LINE_BYTES`].
+    lines: Vec<[GranuleStateIndex; GRANULES_PER_LINE]>,
+    free_line_indices: Vec<u32>,
+    /// Indices of `lines`, by address divided by [`BYTES_PER_LINE`].
     index: HashMap<u64, u32, FxBuildHasher>,
-    recent: [(u64, u32); RECENT_LINES],
+    line_cache: [(u64, u32); LINE_CACHE_SLOTS],
     /// A counting filter: the number of lines in the table for each hash bucket.
     filter: Vec<u32>,
     /// The address and state index of the granule that was looked up last.
-    last: (u64, Place),
+    last_lookup: (u64, GranuleStateIndex),
 }
 
-fn bucket(line: u64) -> usize {
-    (line ^ line >> 12) as usize % FILTER
+fn filter_bucket_of_line(line: u64) -> usize {
+    (line ^ line >> 12) as usize % COUNTING_FILTER_BUCKETS
 }
 
-fn position(granule: u64) -> usize {
-    (granule / 8) as usize % LINE_GRANULES
+fn granule_index_in_line(granule: u64) -> usize {
+    (granule / 8) as usize % GRANULES_PER_LINE
 }
 
 impl Atomics {
@@ -67,109 +69,111 @@ impl Atomics {
         Atomics {
             limit: 1 << 21,
             overflowed: 0,
-            reuses: 0,
-            states: vec![State::default(), State::default()],
-            vacant: Vec::new(),
-            lines: vec![[ABSENT; LINE_GRANULES]],
-            vacant_lines: Vec::new(),
+            index_reuse_count: 0,
+            states: vec![RefCountedGranuleState::default(), RefCountedGranuleState::default()],
+            free_state_indices: Vec::new(),
+            lines: vec![[EMPTY_STATE_INDEX; GRANULES_PER_LINE]],
+            free_line_indices: Vec::new(),
             index: HashMap::default(),
-            recent: [(u64::MAX, 0); RECENT_LINES],
-            filter: vec![0; FILTER],
-            last: (u64::MAX, ABSENT),
+            line_cache: [(u64::MAX, 0); LINE_CACHE_SLOTS],
+            filter: vec![0; COUNTING_FILTER_BUCKETS],
+            last_lookup: (u64::MAX, EMPTY_STATE_INDEX),
         }
     }
 
     /// The peak number of states that were in use at once.
     pub fn most_states(&self) -> usize {
-        self.states.len() - 1 - OVERFLOW as usize
+        self.states.len() - 1 - OVERFLOW_STATE_INDEX as usize
     }
 
     #[inline(always)]
-    fn line(&mut self, number: u64) -> usize {
-        let slot = number as usize % RECENT_LINES;
-        if self.recent[slot].0 != number {
-            self.look_up(number);
+    fn cached_line_index(&mut self, number: u64) -> usize {
+        let slot = number as usize % LINE_CACHE_SLOTS;
+        if self.line_cache[slot].0 != number {
+            self.load_line_into_cache(number);
         }
-        self.recent[slot].1 as usize
+        self.line_cache[slot].1 as usize
     }
 
     #[inline(never)]
-    fn look_up(&mut self, number: u64) {
-        self.recent[number as usize % RECENT_LINES] = (number, self.index.get(&number).copied().unwrap_or(0));
+    fn load_line_into_cache(&mut self, number: u64) {
+        self.line_cache[number as usize % LINE_CACHE_SLOTS] = (number, self.index.get(&number).copied().unwrap_or(0));
     }
 
-    /// The index of the granule's own state, or `ABSENT` if it has none. Never returns the shared `OVERFLOW` state.
+    /// The index of the granule's own state, or `EMPTY_STATE_INDEX` if it has none. Never returns the shared `OVERFLOW_STATE_INDEX` state.
     #[inline(always)]
-    pub fn own_place(&mut self, granule: u64) -> Place {
-        if self.last.0 != granule {
-            let line = self.line(granule / LINE_BYTES);
-            self.last = (granule, self.lines[line][position(granule)]);
+    pub fn state_index_without_fallback(&mut self, granule: u64) -> GranuleStateIndex {
+        if self.last_lookup.0 != granule {
+            let line = self.cached_line_index(granule / BYTES_PER_LINE);
+            self.last_lookup = (granule, self.lines[line][granule_index_in_line(granule)]);
         }
-        self.last.1
+        self.last_lookup.1
     }
 
     /// The index of the state that describes the granule: its own, else the overflow state if the table has overflowed, else `None`.
     #[inline(always)]
-    pub fn place(&mut self, granule: u64) -> Option<Place> {
-        match self.own_place(granule) {
-            ABSENT => (self.overflowed > 0).then_some(OVERFLOW),
+    pub fn place(&mut self, granule: u64) -> Option<GranuleStateIndex> {
+        match self.state_index_without_fallback(granule) {
+            EMPTY_STATE_INDEX => (self.overflowed > 0).then_some(OVERFLOW_STATE_INDEX),
             place => Some(place),
         }
     }
 
     /// The granule state with this index.
     #[inline(always)]
-    pub fn at(&self, place: Place) -> &Granule {
+    pub fn at(&self, place: GranuleStateIndex) -> &Granule {
         &self.states[place as usize].granule
     }
 
     /// The granule state with this index, for changing its lock words (atomics used as locks).
     #[inline(always)]
-    pub fn at_mut(&mut self, place: Place) -> &mut Granule {
+    pub fn at_mut(&mut self, place: GranuleStateIndex) -> &mut Granule {
         &mut self.states[place as usize].granule
     }
 
-    /// The granule's own state, which may be empty.
+    /// The synchronisation state of the 8-byte granule at this address. It is empty if the granule has none; the shared overflow state is
+    /// never returned.
     #[inline(always)]
     pub fn get(&mut self, granule: u64) -> &Granule {
-        let place = self.own_place(granule);
+        let place = self.state_index_without_fallback(granule);
         self.at(place)
     }
 
-    /// The granule's lock words, to change or remove. Only [`get_or_make`](Self::get_or_make) gives a list to add to.
+    /// The lock words (atomics used as locks) of this 8-byte granule, to change or remove. To add one, use
+    /// [`get_or_make`](Self::get_or_make) instead.
     #[inline(always)]
     pub fn words(&mut self, granule: u64) -> &mut Vec<Word> {
-        let place = self.own_place(granule);
+        let place = self.state_index_without_fallback(granule);
         &mut self.states[place as usize].granule.words
     }
 
     /// Whether the state with this index is not owned by exactly one granule, so that a write must copy it first.
     #[inline(always)]
-    pub fn is_shared(&self, place: Place) -> bool {
+    pub fn is_shared(&self, place: GranuleStateIndex) -> bool {
         self.states[place as usize].references != 1
     }
 
     /// Returns a state that only this granule has, and `true`. If the table is full, returns the shared overflow state and `false`.
     #[inline(always)]
     pub fn get_or_make(&mut self, granule: u64) -> (&mut Granule, bool) {
-        let mut place = self.own_place(granule);
+        let mut place = self.state_index_without_fallback(granule);
         if self.is_shared(place) {
-            place = self.copy(granule, place);
+            place = self.unshare_granule_state(granule, place);
         }
-        (&mut self.states[place as usize].granule, place != OVERFLOW)
+        (&mut self.states[place as usize].granule, place != OVERFLOW_STATE_INDEX)
     }
 
     #[inline(never)]
-    fn copy(&mut self, granule: u64, place: Place) -> Place {
-        if place == ABSENT && (self.overflowed > 0 || self.states() >= self.limit) {
+    fn unshare_granule_state(&mut self, granule: u64, place: GranuleStateIndex) -> GranuleStateIndex {
+        if place == EMPTY_STATE_INDEX && (self.overflowed > 0 || self.live_state_count() >= self.limit) {
             self.overflowed += 1;
-            return OVERFLOW;
+            return OVERFLOW_STATE_INDEX;
         }
-        let copy = self.vacant.pop().unwrap_or_else(|| {
-            self.states.push(State::default());
-            self.states.len() as Place - 1
+        let copy = self.free_state_indices.pop().unwrap_or_else(|| {
+            self.states.push(RefCountedGranuleState::default());
+            self.states.len() as GranuleStateIndex - 1
         });
-        if place != ABSENT {
+        if place != EMPTY_STATE_INDEX {
             self.states[copy as usize].granule = self.at(place).clone();
         }
         self.assign(granule, copy);
@@ -178,60 +182,60 @@ impl Atomics {
 
     /// Makes the granule refer to the state with this index, and releases its previous state.
     #[inline(always)]
-    pub fn assign(&mut self, granule: u64, place: Place) {
-        let number = granule / LINE_BYTES;
-        let line = match self.line(number) {
-            0 => self.add_line(number),
+    pub fn assign(&mut self, granule: u64, place: GranuleStateIndex) {
+        let number = granule / BYTES_PER_LINE;
+        let line = match self.cached_line_index(number) {
+            0 => self.allocate_line(number),
             line => line,
         };
-        let old = core::mem::replace(&mut self.lines[line][position(granule)], place);
-        self.last = (granule, place);
+        let old = core::mem::replace(&mut self.lines[line][granule_index_in_line(granule)], place);
+        self.last_lookup = (granule, place);
         self.retain(place);
-        self.release(old);
+        self.drop_state_reference(old);
     }
 
     #[inline(never)]
-    fn add_line(&mut self, number: u64) -> usize {
-        let line = self.vacant_lines.pop().unwrap_or_else(|| {
-            self.lines.push([ABSENT; LINE_GRANULES]);
+    fn allocate_line(&mut self, number: u64) -> usize {
+        let line = self.free_line_indices.pop().unwrap_or_else(|| {
+            self.lines.push([EMPTY_STATE_INDEX; GRANULES_PER_LINE]);
             self.lines.len() as u32 - 1
         });
         self.index.insert(number, line);
-        self.recent[number as usize % RECENT_LINES] = (number, line);
-        self.filter[bucket(number)] += 1;
+        self.line_cache[number as usize % LINE_CACHE_SLOTS] = (number, line);
+        self.filter[filter_bucket_of_line(number)] += 1;
         line as usize
     }
 
     /// Adds a reference to the state with this index, which keeps the state unchanged until the reference is released.
     #[inline(always)]
-    pub fn retain(&mut self, place: Place) {
-        if place != ABSENT {
+    pub fn retain(&mut self, place: GranuleStateIndex) {
+        if place != EMPTY_STATE_INDEX {
             self.states[place as usize].references += 1;
         }
     }
 
     /// Drops a reference that [`retain`](Self::retain) added, and frees the state if that was the last one.
     #[inline(always)]
-    pub fn release(&mut self, place: Place) {
-        if place != ABSENT {
+    pub fn drop_state_reference(&mut self, place: GranuleStateIndex) {
+        if place != EMPTY_STATE_INDEX {
             let references = &mut self.states[place as usize].references;
             *references -= 1;
             if *references == 0 {
-                self.vacate(place);
+                self.free_state(place);
             }
         }
     }
 
     #[inline(never)]
-    fn vacate(&mut self, place: Place) {
+    fn free_state(&mut self, place: GranuleStateIndex) {
         self.states[place as usize].granule.reset();
-        self.vacant.push(place);
-        self.reuses += 1;
+        self.free_state_indices.push(place);
+        self.index_reuse_count += 1;
     }
 
-    /// The number of different states.
-    fn states(&self) -> usize {
-        self.states.len() - self.vacant.len() - 2
+    /// The number of distinct granule states in use, not counting the empty state and the overflow state.
+    fn live_state_count(&self) -> usize {
+        self.states.len() - self.free_state_indices.len() - 2
     }
 
     /// The lock words (atomics used as locks) of all granules.
@@ -245,42 +249,42 @@ impl Atomics {
             return;
         }
         let end = address.saturating_add(len);
-        let numbers = address / LINE_BYTES..=(end - 1) / LINE_BYTES;
-        if len / LINE_BYTES > self.index.len() as u64 {
+        let numbers = address / BYTES_PER_LINE..=(end - 1) / BYTES_PER_LINE;
+        if len / BYTES_PER_LINE > self.index.len() as u64 {
             let mut hit: Vec<u64> = self.index.keys().copied().filter(|n| numbers.contains(n)).collect();
             hit.sort_unstable();
             hit.into_iter()
-                .for_each(|number| self.forget_in_line(number, address, end, dropped));
+                .for_each(|number| self.clear_address_range_in_line(number, address, end, dropped));
         } else {
             for number in numbers {
-                if self.filter[bucket(number)] > 0 {
-                    self.forget_in_line(number, address, end, dropped);
+                if self.filter[filter_bucket_of_line(number)] > 0 {
+                    self.clear_address_range_in_line(number, address, end, dropped);
                 }
             }
         }
     }
 
-    fn forget_in_line(&mut self, number: u64, address: u64, end: u64, dropped: &mut impl FnMut(&Word)) {
-        let line = self.line(number);
+    fn clear_address_range_in_line(&mut self, number: u64, address: u64, end: u64, dropped: &mut impl FnMut(&Word)) {
+        let line = self.cached_line_index(number);
         if line == 0 {
             return;
         }
-        let start = address.max(number * LINE_BYTES);
-        let end = end.min((number * LINE_BYTES).saturating_add(LINE_BYTES));
+        let start = address.max(number * BYTES_PER_LINE);
+        let end = end.min((number * BYTES_PER_LINE).saturating_add(BYTES_PER_LINE));
         for (granule, mask) in parts(start, end - start) {
-            if self.lines[line][position(granule)] != ABSENT {
-                self.forget_bytes(granule, mask, dropped);
+            if self.lines[line][granule_index_in_line(granule)] != EMPTY_STATE_INDEX {
+                self.clear_bytes_of_granule(granule, mask, dropped);
             }
         }
-        if self.lines[line] == [ABSENT; LINE_GRANULES] {
+        if self.lines[line] == [EMPTY_STATE_INDEX; GRANULES_PER_LINE] {
             self.index.remove(&number);
-            self.recent[number as usize % RECENT_LINES] = (number, 0);
-            self.filter[bucket(number)] -= 1;
-            self.vacant_lines.push(line as u32);
+            self.line_cache[number as usize % LINE_CACHE_SLOTS] = (number, 0);
+            self.filter[filter_bucket_of_line(number)] -= 1;
+            self.free_line_indices.push(line as u32);
         }
     }
 
-    fn forget_bytes(&mut self, granule: u64, mask: u8, dropped: &mut impl FnMut(&Word)) {
+    fn clear_bytes_of_granule(&mut self, granule: u64, mask: u8, dropped: &mut impl FnMut(&Word)) {
         self.words(granule).retain(|word| {
             let is_gone = parts(word.address, word.size.into()).any(|(g, m)| g == granule && m & mask != 0);
             if is_gone {
@@ -290,7 +294,7 @@ impl Atomics {
         });
         let state = self.get(granule);
         if state.words.is_empty() && state.releases(!mask).next().is_none() {
-            self.assign(granule, ABSENT);
+            self.assign(granule, EMPTY_STATE_INDEX);
         } else {
             self.get_or_make(granule).0.clear(mask);
         }

@@ -12,28 +12,28 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// The number of clock components in a leaf. With `FAN_OUT` children in a branch, any node fits in 128 bytes with tag and reference counts.
-const LEAF: usize = 24;
-const FAN_OUT: usize = 12;
+/// The number of clock components in a leaf. With `CHILDREN_PER_BRANCH` children in a branch, any node fits in 128 bytes with tag and reference counts.
+const COMPONENTS_PER_LEAF: usize = 24;
+const CHILDREN_PER_BRANCH: usize = 12;
 /// The number of clock components in the subtree of one root.
-const ROOT: usize = LEAF * FAN_OUT * FAN_OUT;
+const COMPONENTS_PER_ROOT: usize = COMPONENTS_PER_LEAF * CHILDREN_PER_BRANCH * CHILDREN_PER_BRANCH;
 
 /// A subtree; `None` if all its components are 0.
-type Link = Option<Rc<Node>>;
+type ClockSubtree = Option<Rc<ClockTreeNode>>;
 
 #[derive(Clone, Debug)]
-enum Node {
-    Leaf([Epoch; LEAF]),
-    Branch([Link; FAN_OUT]),
+enum ClockTreeNode {
+    Leaf([Epoch; COMPONENTS_PER_LEAF]),
+    Branch([ClockSubtree; CHILDREN_PER_BRANCH]),
 }
 
 /// Vector clock components by index; missing ones are 0. Most runs have few threads, so an unused tree takes a single word.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClockTree(Option<Box<Components>>);
+pub(crate) struct ClockTree(Option<Box<EpochTreeWithPendingUpdate>>);
 
 #[derive(Clone, Debug, Default)]
-struct Components {
-    tree: Tree,
+struct EpochTreeWithPendingUpdate {
+    tree: PersistentEpochTree,
     /// The index and epoch of the component that was set last. It overrides the tree's value, and is never less than that value.
     latest: Option<(usize, Epoch)>,
 }
@@ -44,7 +44,7 @@ impl ClockTree {
     }
 
     #[inline]
-    fn used(&self) -> Option<&Components> {
+    fn non_empty_tree(&self) -> Option<&EpochTreeWithPendingUpdate> {
         self.0
             .as_deref()
             .filter(|c| c.latest.is_some() || !c.tree.roots.is_empty())
@@ -53,7 +53,7 @@ impl ClockTree {
     /// Whether no component was set since the last [`clear`](Self::clear).
     #[inline]
     pub fn is_unused(&self) -> bool {
-        self.used().is_none()
+        self.non_empty_tree().is_none()
     }
 
     pub fn clear(&mut self) {
@@ -63,13 +63,13 @@ impl ClockTree {
         }
     }
 
-    /// Becomes a copy of `other`, keeping its memory.
+    /// Makes `self` a copy of `other`, reusing the memory that `self` has allocated.
     pub fn copy_from(&mut self, other: &ClockTree) {
-        let Some(theirs) = other.used() else {
+        let Some(theirs) = other.non_empty_tree() else {
             return self.clear();
         };
         let mine = self.0.get_or_insert_default();
-        if !mine.tree.is_same(&theirs.tree) {
+        if !mine.tree.shares_all_nodes_with(&theirs.tree) {
             mine.tree.roots.clone_from(&theirs.tree.roots);
         }
         mine.latest = theirs.latest;
@@ -77,7 +77,7 @@ impl ClockTree {
 
     #[inline]
     pub fn get(&self, index: usize) -> Epoch {
-        self.0.as_ref().map_or(0, |mine| mine.get(index))
+        self.0.as_ref().map_or(0, |mine| mine.epoch_at(index))
     }
 
     pub fn set(&mut self, index: usize, epoch: Epoch) {
@@ -87,27 +87,32 @@ impl ClockTree {
         }
         let mine = self.0.get_or_insert_default();
         if let Some((at, epoch)) = mine.latest.replace((index, epoch)).filter(|(at, _)| *at != index) {
-            mine.tree.set(at, epoch);
+            mine.tree.set_epoch(at, epoch);
         }
         if epoch < before {
-            mine.tree.set(index, epoch);
+            mine.tree.set_epoch(index, epoch);
         }
     }
 
     /// Takes the maximum of each component; returns whether any grew.
     pub fn join(&mut self, other: &ClockTree) -> bool {
-        let Some(theirs) = other.used() else { return false };
+        let Some(theirs) = other.non_empty_tree() else {
+            return false;
+        };
         let mine = self.0.get_or_insert_default();
         let mut grew = false;
-        if !mine.tree.is_same(&theirs.tree) {
-            if let Some((at, epoch)) = mine.latest.take_if(|(at, _)| theirs.tree.get(*at) > mine.tree.get(*at)) {
-                mine.tree.set(at, epoch);
+        if !mine.tree.shares_all_nodes_with(&theirs.tree) {
+            if let Some((at, epoch)) = mine
+                .latest
+                .take_if(|(at, _)| theirs.tree.epoch_at(*at) > mine.tree.epoch_at(*at))
+            {
+                mine.tree.set_epoch(at, epoch);
             }
-            grew = mine.tree.join(&theirs.tree);
+            grew = mine.tree.join_componentwise(&theirs.tree);
         }
-        if let Some((index, epoch)) = theirs.latest.filter(|(index, epoch)| *epoch > mine.get(*index)) {
+        if let Some((index, epoch)) = theirs.latest.filter(|(index, epoch)| *epoch > mine.epoch_at(*index)) {
             match mine.latest {
-                Some((at, _)) if at != index => mine.tree.set(index, epoch),
+                Some((at, _)) if at != index => mine.tree.set_epoch(index, epoch),
                 _ => mine.latest = theirs.latest,
             }
             grew = true;
@@ -122,109 +127,119 @@ impl ClockTree {
 
     /// Whether all components are 0.
     pub fn is_zero(&self) -> bool {
-        self.used().is_none_or(|mine| {
-            mine.latest.is_none_or(|(_, epoch)| epoch == 0) && mine.tree.roots.iter().all(|root| covers(&None, root))
+        self.non_empty_tree().is_none_or(|mine| {
+            mine.latest.is_none_or(|(_, epoch)| epoch == 0)
+                && mine.tree.roots.iter().all(|root| subtree_dominates(&None, root))
         })
     }
 }
 
-impl Components {
+impl EpochTreeWithPendingUpdate {
     #[inline]
-    fn get(&self, index: usize) -> Epoch {
+    fn epoch_at(&self, index: usize) -> Epoch {
         match self.latest {
             Some((at, epoch)) if at == index => epoch,
-            _ => self.tree.get(index),
+            _ => self.tree.epoch_at(index),
         }
     }
 }
 
 #[derive(Clone, Debug, Default)]
-struct Tree {
-    roots: Vec<Link>,
+struct PersistentEpochTree {
+    roots: Vec<ClockSubtree>,
 }
 
-impl Tree {
+impl PersistentEpochTree {
     /// Whether `self` and `other` share all their nodes.
-    fn is_same(&self, other: &Tree) -> bool {
-        let node = |link: &Link| link.as_ref().map(Rc::as_ptr);
+    fn shares_all_nodes_with(&self, other: &PersistentEpochTree) -> bool {
+        let node = |link: &ClockSubtree| link.as_ref().map(Rc::as_ptr);
         self.roots.iter().map(node).eq(other.roots.iter().map(node))
     }
 
-    fn get(&self, index: usize) -> Epoch {
-        let mut link = self.roots.get(index / ROOT).unwrap_or(&None);
-        for span in [LEAF * FAN_OUT, LEAF] {
-            let Some(Node::Branch(children)) = link.as_deref() else {
+    fn epoch_at(&self, index: usize) -> Epoch {
+        let mut link = self.roots.get(index / COMPONENTS_PER_ROOT).unwrap_or(&None);
+        for span in [COMPONENTS_PER_LEAF * CHILDREN_PER_BRANCH, COMPONENTS_PER_LEAF] {
+            let Some(ClockTreeNode::Branch(children)) = link.as_deref() else {
                 return 0;
             };
-            link = &children[index / span % FAN_OUT];
+            link = &children[index / span % CHILDREN_PER_BRANCH];
         }
         match link.as_deref() {
-            Some(Node::Leaf(epochs)) => epochs[index % LEAF],
+            Some(ClockTreeNode::Leaf(epochs)) => epochs[index % COMPONENTS_PER_LEAF],
             _ => 0,
         }
     }
 
-    fn set(&mut self, index: usize, epoch: Epoch) {
-        if self.get(index) == epoch {
+    fn set_epoch(&mut self, index: usize, epoch: Epoch) {
+        if self.epoch_at(index) == epoch {
             return;
         }
-        if self.roots.len() <= index / ROOT {
-            self.roots.resize(index / ROOT + 1, None);
+        if self.roots.len() <= index / COMPONENTS_PER_ROOT {
+            self.roots.resize(index / COMPONENTS_PER_ROOT + 1, None);
         }
-        set(&mut self.roots[index / ROOT], ROOT, index % ROOT, epoch);
+        set_epoch_in_subtree(
+            &mut self.roots[index / COMPONENTS_PER_ROOT],
+            COMPONENTS_PER_ROOT,
+            index % COMPONENTS_PER_ROOT,
+            epoch,
+        );
     }
 
-    fn join(&mut self, other: &Tree) -> bool {
+    fn join_componentwise(&mut self, other: &PersistentEpochTree) -> bool {
         if self.roots.len() < other.roots.len() {
             self.roots.resize(other.roots.len(), None);
         }
-        join_all(&mut self.roots, &other.roots)
+        join_subtrees_pairwise(&mut self.roots, &other.roots)
     }
 }
 
-fn set(link: &mut Link, span: usize, index: usize, epoch: Epoch) {
+fn set_epoch_in_subtree(link: &mut ClockSubtree, span: usize, index: usize, epoch: Epoch) {
     let node = link.get_or_insert_with(|| {
         Rc::new(match span {
-            LEAF => Node::Leaf([0; LEAF]),
-            _ => Node::Branch(Default::default()),
+            COMPONENTS_PER_LEAF => ClockTreeNode::Leaf([0; COMPONENTS_PER_LEAF]),
+            _ => ClockTreeNode::Branch(Default::default()),
         })
     });
     match Rc::make_mut(node) {
-        Node::Leaf(epochs) => epochs[index] = epoch,
-        Node::Branch(children) => {
-            let span = span / FAN_OUT;
-            set(&mut children[index / span], span, index % span, epoch);
+        ClockTreeNode::Leaf(epochs) => epochs[index] = epoch,
+        ClockTreeNode::Branch(children) => {
+            let span = span / CHILDREN_PER_BRANCH;
+            set_epoch_in_subtree(&mut children[index / span], span, index % span, epoch);
         }
     }
 }
 
-fn covers(mine: &Link, theirs: &Link) -> bool {
+fn subtree_dominates(mine: &ClockSubtree, theirs: &ClockSubtree) -> bool {
     match (mine.as_deref(), theirs.as_deref()) {
         (_, None) => true,
         (Some(a), Some(b)) if core::ptr::eq(a, b) => true,
-        (Some(Node::Leaf(a)), Some(Node::Leaf(b))) => a.iter().zip(b).all(|(a, b)| a >= b),
-        (Some(Node::Branch(a)), Some(Node::Branch(b))) => a.iter().zip(b).all(|(a, b)| covers(a, b)),
-        (_, Some(Node::Leaf(b))) => *b == [0; LEAF],
-        (_, Some(Node::Branch(b))) => b.iter().all(|b| covers(&None, b)),
+        (Some(ClockTreeNode::Leaf(a)), Some(ClockTreeNode::Leaf(b))) => a.iter().zip(b).all(|(a, b)| a >= b),
+        (Some(ClockTreeNode::Branch(a)), Some(ClockTreeNode::Branch(b))) => {
+            a.iter().zip(b).all(|(a, b)| subtree_dominates(a, b))
+        }
+        (_, Some(ClockTreeNode::Leaf(b))) => *b == [0; COMPONENTS_PER_LEAF],
+        (_, Some(ClockTreeNode::Branch(b))) => b.iter().all(|b| subtree_dominates(&None, b)),
     }
 }
 
-fn join_all(mine: &mut [Link], theirs: &[Link]) -> bool {
+fn join_subtrees_pairwise(mine: &mut [ClockSubtree], theirs: &[ClockSubtree]) -> bool {
     let mut grew = false;
     for (mine, theirs) in mine.iter_mut().zip(theirs) {
-        grew |= join(mine, theirs);
+        grew |= join_subtree(mine, theirs);
     }
     grew
 }
 
-fn join(mine: &mut Link, theirs: &Link) -> bool {
-    let grows = !covers(mine, theirs);
-    if covers(theirs, mine) {
+fn join_subtree(mine: &mut ClockSubtree, theirs: &ClockSubtree) -> bool {
+    let grows = !subtree_dominates(mine, theirs);
+    if subtree_dominates(theirs, mine) {
         mine.clone_from(theirs);
     } else if let (true, Some(mine), Some(theirs)) = (grows, mine, theirs) {
         match (Rc::make_mut(mine), &**theirs) {
-            (Node::Leaf(a), Node::Leaf(b)) => a.iter_mut().zip(b).for_each(|(a, b)| *a = (*a).max(*b)),
-            (Node::Branch(a), Node::Branch(b)) => _ = join_all(a, b),
+            (ClockTreeNode::Leaf(a), ClockTreeNode::Leaf(b)) => {
+                a.iter_mut().zip(b).for_each(|(a, b)| *a = (*a).max(*b))
+            }
+            (ClockTreeNode::Branch(a), ClockTreeNode::Branch(b)) => _ = join_subtrees_pairwise(a, b),
             // Nodes at the same depth are of the same kind.
             _ => {}
         }

@@ -7,7 +7,8 @@ use crate::access_records::{Chain, Record, Records};
 use crate::lockset::{Lockset, Locksets};
 use alloc::vec::Vec;
 
-/// The number of chains of access records from which a granule gets a summary. With fewer, searching is cheaper than summarising.
+/// The minimum number of linked lists of access records at which a granule (8-byte block) gets a summary. With fewer, searching the lists
+/// is cheaper than summarising them.
 pub(crate) const MIN_CHAINS: usize = 64;
 
 /// A summary of all access records that one statement has in a granule.

@@ -11,7 +11,7 @@ use core::ops::{Deref, DerefMut};
 pub(crate) struct HeldLocks {
     list: Vec<Held>,
     /// The number of entries at the front of `list` that are removed but still take up space.
-    gone: usize,
+    removed_at_front: usize,
 }
 
 impl HeldLocks {
@@ -30,18 +30,18 @@ impl HeldLocks {
     /// Removes the most recently acquired lock if it satisfies `test` and no removed entries remain at the front of the list.
     #[inline(always)]
     pub fn pop_if(&mut self, test: impl FnOnce(&Held) -> bool) -> Option<Held> {
-        self.list.pop_if(|held| self.gone == 0 && test(held))
+        self.list.pop_if(|held| self.removed_at_front == 0 && test(held))
     }
 
     pub fn remove(&mut self, at: usize) {
         if 2 * at + 1 >= self.len() {
-            self.list.remove(self.gone + at);
+            self.list.remove(self.removed_at_front + at);
         } else {
             self.copy_within(..at, 1);
-            self.gone += 1;
+            self.removed_at_front += 1;
         }
-        if self.gone > self.len() {
-            self.list.drain(..core::mem::take(&mut self.gone));
+        if self.removed_at_front > self.len() {
+            self.list.drain(..core::mem::take(&mut self.removed_at_front));
         }
     }
 }
@@ -51,12 +51,12 @@ impl Deref for HeldLocks {
 
     #[inline(always)]
     fn deref(&self) -> &[Held] {
-        &self.list[self.gone..]
+        &self.list[self.removed_at_front..]
     }
 }
 
 impl DerefMut for HeldLocks {
     fn deref_mut(&mut self) -> &mut [Held] {
-        &mut self.list[self.gone..]
+        &mut self.list[self.removed_at_front..]
     }
 }

@@ -12,171 +12,178 @@ use deadheat_model::LockMode;
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 
-/// The empty set.
-const EMPTY: u32 = 0;
-/// A leaf covers `1 << LEAF_BITS` locks.
-const LEAF_BITS: u8 = 5;
-/// Slots of the cache of intersections.
-const INTERSECTIONS: usize = 4096;
+/// The identifier of the empty set of locks.
+const EMPTY_SET_ID: u32 = 0;
+/// A leaf covers `1 << LOG2_LOCKS_PER_LEAF` locks.
+const LOG2_LOCKS_PER_LEAF: u8 = 5;
+/// The number of slots in the cache of recently computed set intersections.
+const INTERSECTION_CACHE_SLOTS: usize = 4096;
 
 /// A trie node, which holds the locks of a set whose numbers lie in `first..first + (1 << bits)`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Node {
+struct LockTrieNode {
     first: u32,
     /// In a leaf, the bitmaps of the locks held for writing and for reading. In a branch, the lower and the upper half.
     parts: [u32; 2],
     bits: u8,
-    /// Whether some lock is held for writing.
+    /// Whether some lock in this node's subtree is held for writing.
     exclusive: bool,
 }
 
-impl Node {
+impl LockTrieNode {
     fn is_leaf(self) -> bool {
-        self.bits == LEAF_BITS
+        self.bits == LOG2_LOCKS_PER_LEAF
     }
 
-    fn covers(self, lock: u32) -> bool {
+    fn covers_lock_id(self, lock: u32) -> bool {
         u64::from(lock ^ self.first) >> self.bits == 0
     }
 
-    /// The half of a branch that covers this lock.
-    fn half(self, lock: u32) -> usize {
+    /// The index (0 or 1) of the child of this branch whose range contains the lock.
+    fn child_index_for_lock(self, lock: u32) -> usize {
         (lock >> (self.bits - 1) & 1) as usize
     }
 
-    /// The locks of a leaf, in either mode.
-    fn any_mode(self) -> u32 {
+    /// The bitmap of the locks in this leaf that are held for reading or for writing.
+    fn held_locks_bitmap(self) -> u32 {
         self.parts[0] | self.parts[1]
     }
 }
 
 /// The index of the leaf's bitmap for this lock mode, and the lock's bit in that bitmap.
-fn position(lock: u32, mode: LockMode) -> (usize, u32) {
-    (usize::from(mode == LockMode::Read), 1 << (lock % (1 << LEAF_BITS)))
+fn bitmap_index_and_bit(lock: u32, mode: LockMode) -> (usize, u32) {
+    (
+        usize::from(mode == LockMode::Read),
+        1 << (lock % (1 << LOG2_LOCKS_PER_LEAF)),
+    )
 }
 
 /// The shared trie nodes of all sets of locks. A set is identified by the number of its root node.
 pub(crate) struct LockTries {
-    nodes: Vec<Node>,
+    nodes: Vec<LockTrieNode>,
     index: HashTable<u32>,
     /// Recent intersections of branches. Successive locksets of a thread differ in one path, so most of these recur.
-    intersections: Vec<((u32, u32), u32)>,
+    intersection_cache: Vec<((u32, u32), u32)>,
 }
 
 impl LockTries {
     pub fn new() -> LockTries {
-        let empty = Node {
+        let empty = LockTrieNode {
             first: 0,
             parts: [0; 2],
-            bits: LEAF_BITS,
+            bits: LOG2_LOCKS_PER_LEAF,
             exclusive: false,
         };
         LockTries {
             nodes: vec![empty],
             index: HashTable::new(),
-            intersections: Vec::new(),
+            intersection_cache: Vec::new(),
         }
     }
 
-    /// Number of nodes, the empty set included.
+    /// The number of trie nodes of all sets, including the node of the empty set.
     pub fn nodes(&self) -> usize {
         self.nodes.len()
     }
 
     /// Whether the set holds some lock for writing.
     pub fn is_exclusive(&self, set: u32) -> bool {
-        self.node(set).exclusive
+        self.root_node_of_set(set).exclusive
     }
 
     pub fn contains(&self, set: u32, lock: u32, mode: LockMode) -> bool {
-        let mut node = self.node(set);
-        while node.covers(lock) && !node.is_leaf() {
-            node = self.node(node.parts[node.half(lock)]);
+        let mut node = self.root_node_of_set(set);
+        while node.covers_lock_id(lock) && !node.is_leaf() {
+            node = self.root_node_of_set(node.parts[node.child_index_for_lock(lock)]);
         }
-        let (map, bit) = position(lock, mode);
-        node.covers(lock) && node.parts[map] & bit != 0
+        let (map, bit) = bitmap_index_and_bit(lock, mode);
+        node.covers_lock_id(lock) && node.parts[map] & bit != 0
     }
 
     /// Returns `set` with the lock added in this mode if `held`, and removed otherwise.
     pub fn set(&mut self, set: u32, lock: u32, mode: LockMode, held: bool) -> u32 {
-        let node = self.node(set);
-        let (map, bit) = position(lock, mode);
+        let node = self.root_node_of_set(set);
+        let (map, bit) = bitmap_index_and_bit(lock, mode);
         let mut parts = node.parts;
-        if set == EMPTY || node.is_leaf() && node.covers(lock) {
+        if set == EMPTY_SET_ID || node.is_leaf() && node.covers_lock_id(lock) {
             parts[map] = if held { parts[map] | bit } else { parts[map] & !bit };
-            return self.leaf(lock, parts);
+            return self.intern_leaf(lock, parts);
         }
-        if node.covers(lock) {
-            let half = node.half(lock);
+        if node.covers_lock_id(lock) {
+            let half = node.child_index_for_lock(lock);
             parts[half] = self.set(parts[half], lock, mode, held);
-            return self.branch(lock, node.bits, parts);
+            return self.intern_branch(lock, node.bits, parts);
         }
-        let new = self.set(EMPTY, lock, mode, held);
+        let new = self.set(EMPTY_SET_ID, lock, mode, held);
         let bits = (lock ^ node.first).ilog2() as u8 + 1;
-        self.branch(lock, bits, if lock < node.first { [new, set] } else { [set, new] })
+        self.intern_branch(lock, bits, if lock < node.first { [new, set] } else { [set, new] })
     }
 
     /// Whether no lock is in both sets, other than for reading in both.
     pub fn disjoint(&self, a: u32, b: u32) -> bool {
-        if a == EMPTY || b == EMPTY {
+        if a == EMPTY_SET_ID || b == EMPTY_SET_ID {
             return true;
         }
-        let (x, y) = (self.node(a), self.node(b));
+        let (x, y) = (self.root_node_of_set(a), self.root_node_of_set(b));
         if a == b {
             !x.exclusive
         } else if x.bits < y.bits {
             self.disjoint(b, a)
-        } else if !x.covers(y.first) {
+        } else if !x.covers_lock_id(y.first) {
             true
         } else if x.is_leaf() {
-            x.parts[0] & y.any_mode() == 0 && y.parts[0] & x.any_mode() == 0
+            x.parts[0] & y.held_locks_bitmap() == 0 && y.parts[0] & x.held_locks_bitmap() == 0
         } else if x.bits == y.bits {
             (0..2).all(|half| self.disjoint(x.parts[half], y.parts[half]))
         } else {
-            self.disjoint(x.parts[x.half(y.first)], b)
+            self.disjoint(x.parts[x.child_index_for_lock(y.first)], b)
         }
     }
 
     /// Whether each lock of `a` is in `b`, for writing if it is held for writing in `a`.
     pub fn subset(&self, a: u32, b: u32) -> bool {
-        if a == EMPTY || a == b {
+        if a == EMPTY_SET_ID || a == b {
             return true;
         }
-        let (x, y) = (self.node(a), self.node(b));
-        if b == EMPTY || x.bits > y.bits || !y.covers(x.first) {
+        let (x, y) = (self.root_node_of_set(a), self.root_node_of_set(b));
+        if b == EMPTY_SET_ID || x.bits > y.bits || !y.covers_lock_id(x.first) {
             false
         } else if y.is_leaf() {
-            x.parts[0] & !y.parts[0] == 0 && x.parts[1] & !y.any_mode() == 0
+            x.parts[0] & !y.parts[0] == 0 && x.parts[1] & !y.held_locks_bitmap() == 0
         } else if x.bits == y.bits {
             (0..2).all(|half| self.subset(x.parts[half], y.parts[half]))
         } else {
-            self.subset(a, y.parts[y.half(x.first)])
+            self.subset(a, y.parts[y.child_index_for_lock(x.first)])
         }
     }
 
     /// The locks that are in both sets, each in the weaker of its modes.
     pub fn intersection(&mut self, a: u32, b: u32) -> u32 {
-        if a == EMPTY || b == EMPTY || a == b {
+        if a == EMPTY_SET_ID || b == EMPTY_SET_ID || a == b {
             return a.min(b);
         }
-        let (x, y) = (self.node(a), self.node(b));
+        let (x, y) = (self.root_node_of_set(a), self.root_node_of_set(b));
         if x.bits < y.bits {
             self.intersection(b, a)
-        } else if !x.covers(y.first) {
-            EMPTY
+        } else if !x.covers_lock_id(y.first) {
+            EMPTY_SET_ID
         } else if x.is_leaf() {
             let written = x.parts[0] & y.parts[0];
-            self.leaf(x.first, [written, x.any_mode() & y.any_mode() & !written])
+            self.intern_leaf(
+                x.first,
+                [written, x.held_locks_bitmap() & y.held_locks_bitmap() & !written],
+            )
         } else if x.bits == y.bits {
-            self.intersections.resize(INTERSECTIONS, ((EMPTY, EMPTY), EMPTY));
-            let slot = FxBuildHasher.hash_one((a, b)) as usize % INTERSECTIONS;
-            if self.intersections[slot].0 != (a, b) {
+            self.intersection_cache
+                .resize(INTERSECTION_CACHE_SLOTS, ((EMPTY_SET_ID, EMPTY_SET_ID), EMPTY_SET_ID));
+            let slot = FxBuildHasher.hash_one((a, b)) as usize % INTERSECTION_CACHE_SLOTS;
+            if self.intersection_cache[slot].0 != (a, b) {
                 let halves = [0, 1].map(|half| self.intersection(x.parts[half], y.parts[half]));
-                self.intersections[slot] = ((a, b), self.branch(x.first, x.bits, halves));
+                self.intersection_cache[slot] = ((a, b), self.intern_branch(x.first, x.bits, halves));
             }
-            self.intersections[slot].1
+            self.intersection_cache[slot].1
         } else {
-            self.intersection(x.parts[x.half(y.first)], b)
+            self.intersection(x.parts[x.child_index_for_lock(y.first)], b)
         }
     }
 
@@ -184,17 +191,18 @@ impl LockTries {
     pub fn locks(&self, set: u32) -> impl Iterator<Item = (u32, LockMode)> + '_ {
         let (mut next, mut later) = (Some(set), Vec::new());
         let leaves = core::iter::from_fn(move || {
-            let mut node = self.node(next.take().or_else(|| later.pop())?);
+            let mut node = self.root_node_of_set(next.take().or_else(|| later.pop())?);
             while !node.is_leaf() {
                 later.push(node.parts[1]);
-                node = self.node(node.parts[0]);
+                node = self.root_node_of_set(node.parts[0]);
             }
             Some(node)
         });
         leaves.flat_map(|mut leaf| {
             core::iter::from_fn(move || {
-                let lock = leaf.first + (leaf.any_mode() != 0).then(|| leaf.any_mode().trailing_zeros())?;
-                let (_, bit) = position(lock, LockMode::Write);
+                let lock =
+                    leaf.first + (leaf.held_locks_bitmap() != 0).then(|| leaf.held_locks_bitmap().trailing_zeros())?;
+                let (_, bit) = bitmap_index_and_bit(lock, LockMode::Write);
                 let written = leaf.parts[0] & bit != 0;
                 leaf.parts[usize::from(!written)] &= !bit;
                 Some((lock, if written { LockMode::Write } else { LockMode::Read }))
@@ -203,28 +211,28 @@ impl LockTries {
     }
 
     /// The root node of a set. An unknown number stands for the empty set.
-    fn node(&self, set: u32) -> Node {
+    fn root_node_of_set(&self, set: u32) -> LockTrieNode {
         self.nodes.get(set as usize).copied().unwrap_or(self.nodes[0])
     }
 
     /// Interns the leaf with these bitmaps whose range contains `lock`, and returns its number.
-    fn leaf(&mut self, lock: u32, parts: [u32; 2]) -> u32 {
+    fn intern_leaf(&mut self, lock: u32, parts: [u32; 2]) -> u32 {
         if parts == [0; 2] {
-            return EMPTY;
+            return EMPTY_SET_ID;
         }
-        self.intern(lock, LEAF_BITS, parts, parts[0] != 0)
+        self.intern_node(lock, LOG2_LOCKS_PER_LEAF, parts, parts[0] != 0)
     }
 
     /// Interns the branch with these halves whose range contains `lock`, and returns its number. If one half is empty, returns the other.
-    fn branch(&mut self, lock: u32, bits: u8, parts: [u32; 2]) -> u32 {
+    fn intern_branch(&mut self, lock: u32, bits: u8, parts: [u32; 2]) -> u32 {
         match parts {
-            [EMPTY, half] | [half, EMPTY] => half,
-            _ => self.intern(lock, bits, parts, parts.iter().any(|half| self.is_exclusive(*half))),
+            [EMPTY_SET_ID, half] | [half, EMPTY_SET_ID] => half,
+            _ => self.intern_node(lock, bits, parts, parts.iter().any(|half| self.is_exclusive(*half))),
         }
     }
 
-    fn intern(&mut self, lock: u32, bits: u8, parts: [u32; 2], exclusive: bool) -> u32 {
-        let node = Node {
+    fn intern_node(&mut self, lock: u32, bits: u8, parts: [u32; 2], exclusive: bool) -> u32 {
+        let node = LockTrieNode {
             first: (u64::from(lock) >> bits << bits) as u32,
             parts,
             bits,

@@ -8,7 +8,8 @@ use crate::history_set::Entry;
 use crate::lockset::{Lockset, Locksets};
 use alloc::vec::Vec;
 
-/// The maximum number of history entries that are compared one by one. Above it, more become peers, a group that cannot race internally.
+/// The maximum number of entries in an access history that a new access is compared with one by one. Beyond it, entries that cannot race
+/// with each other (peers) are grouped, so that they can be skipped together.
 pub(crate) const MAX_SINGLE: usize = 8;
 
 /// The property that a group of history entries (peers) shares, and that rules out a race between any two of them.
@@ -57,7 +58,8 @@ impl Class {
     }
 }
 
-/// Drops the entries that the latest one of the same thread and kind dominates.
+/// Removes each access history entry that is made redundant by the latest entry of the same thread and access kind, which held no
+/// additional locks.
 pub(crate) fn drop_repeated(entries: &mut Vec<Entry>, locksets: &mut Locksets) {
     let kind = |entry: &Entry| (entry.context.thread, entry.write, entry.context.atomic);
     entries.sort_unstable_by_key(|entry| {

@@ -22,9 +22,10 @@ use alloc::vec::Vec;
 use deadheat_model::{LockMode, ThreadId};
 
 /// The maximum number of the reader's held locks, innermost first, that are checked for a reads-from edge.
-const MAX_LOCKS: usize = 8;
-/// The number of pages of access contexts that are searched for the writer's unlock, unless it is certain to give a new edge.
-const NEAR_PAGES: usize = 2;
+const MAX_HELD_LOCKS_CHECKED: usize = 8;
+/// How many pages of the writing thread's access contexts (records of epoch and lockset) are searched for its unlock. The limit does not
+/// apply if the unlock is certain to give a new reads-from edge.
+const MAX_UNLOCK_SEARCH_PAGES: usize = 2;
 
 /// The end of a critical section.
 #[derive(Clone, Copy)]
@@ -37,72 +38,75 @@ struct Unlock {
     clock: u32,
 }
 
-/// The unlocks, in order, of the critical sections that wrote to memory and ended within one block of a thread's access contexts.
+/// The unlocks, in order, of one thread's critical sections that wrote to memory. One value covers one block of consecutive epochs of that
+/// thread.
 #[derive(Default)]
 pub(crate) struct Unlocks {
     list: Vec<Unlock>,
-    /// For each epoch of the block, a lower bound on the number of unlocks before it. Empty until the first unlock.
-    before: Vec<u8>,
+    /// For each epoch in the block of epochs that `list` covers, a lower bound on the number of unlocks before it, from which a search can
+    /// start. Empty until the first unlock.
+    unlocks_before_epoch: Vec<u8>,
     /// A filter with one bit for each lock in `list`, at the lock's number modulo 64.
-    locks: u64,
-    /// Copies of the thread's clock. The first `copies` are in use, and the last of those was made at the clock's version `version`.
+    lock_filter: u64,
+    /// Copies of the thread's clock. The first `clocks_in_use` are in use, and the last of those was made at the clock's version `version`.
     clocks: Vec<VectorClock>,
-    copies: usize,
+    clocks_in_use: usize,
     version: u32,
 }
 
 impl Unlocks {
     pub fn clear(&mut self) {
         self.list.clear();
-        self.before.fill(0);
-        (self.locks, self.copies) = (0, 0);
+        self.unlocks_before_epoch.fill(0);
+        (self.lock_filter, self.clocks_in_use) = (0, 0);
     }
 
     #[inline(always)]
     pub fn begin_epoch(&mut self, offset: usize) {
-        if let Some(before) = self.before.get_mut(offset) {
+        if let Some(before) = self.unlocks_before_epoch.get_mut(offset) {
             *before = self.list.len().min(u8::MAX.into()) as u8;
         }
     }
 
     #[inline(always)]
-    fn push(&mut self, (lock, mode): (LockId, LockMode), epoch: Epoch, clock: &VectorClock, version: u32) {
-        if self.copies == 0 || self.version != version {
-            if self.clocks.len() == self.copies {
+    fn record_unlock(&mut self, (lock, mode): (LockId, LockMode), epoch: Epoch, clock: &VectorClock, version: u32) {
+        if self.clocks_in_use == 0 || self.version != version {
+            if self.clocks.len() == self.clocks_in_use {
                 self.clocks.push(VectorClock::new());
-                self.before.resize(EPOCHS, 0);
+                self.unlocks_before_epoch.resize(EPOCHS, 0);
             }
-            self.clocks[self.copies].copy_from(clock);
-            (self.copies, self.version) = (self.copies + 1, version);
+            self.clocks[self.clocks_in_use].copy_from(clock);
+            (self.clocks_in_use, self.version) = (self.clocks_in_use + 1, version);
         }
-        self.locks |= 1 << (lock.0 % 64);
+        self.lock_filter |= 1 << (lock.0 % 64);
         self.list.push(Unlock {
             lock,
             mode,
             epoch,
-            clock: self.copies as u32 - 1,
+            clock: self.clocks_in_use as u32 - 1,
         });
     }
 
     /// Finds the first unlock in or after `epoch` that ends a critical section which excludes `held`, and returns its epoch and clock.
     /// `epoch` is the epoch at `offset` in the block, or an earlier one.
     #[inline(always)]
-    fn find(&self, held: &Held, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
+    fn find_conflicting_unlock(&self, held: &Held, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
         let lock = held.lock;
         let skipped = *self
-            .before
+            .unlocks_before_epoch
             .get(offset)
-            .filter(|_| self.locks >> (lock.0 % 64) & 1 == 1)?;
+            .filter(|_| self.lock_filter >> (lock.0 % 64) & 1 == 1)?;
         let mut later = self.list[skipped.into()..].iter();
-        let unlock =
-            later.find(|unlock| unlock.lock == lock && unlock.epoch >= epoch && excludes(held.mode, unlock.mode))?;
+        let unlock = later.find(|unlock| {
+            unlock.lock == lock && unlock.epoch >= epoch && are_mutually_exclusive(held.mode, unlock.mode)
+        })?;
         Some((unlock.epoch, &self.clocks[unlock.clock as usize]))
     }
 }
 
 /// Whether two threads cannot hold a lock in these modes at once.
 #[inline(always)]
-fn excludes(one: LockMode, other: LockMode) -> bool {
+fn are_mutually_exclusive(one: LockMode, other: LockMode) -> bool {
     one == LockMode::Write || other == LockMode::Write
 }
 
@@ -118,12 +122,14 @@ pub enum ReadEdge {
 }
 
 impl HappensBefore {
-    /// Adds reads-from edges to the hybrid clock from now on.
+    /// Enables reads-from edges: from now on, reading under a lock what another thread wrote under that lock orders the reader after the
+    /// writer's unlock. The edges go into the hybrid clock, which otherwise ignores locks.
     pub fn follow_reads(&mut self) {
         self.follows_reads = true;
     }
 
-    /// Notes a write in this access context. If it was made under a lock, the end of that critical section will be recorded.
+    /// Notes a write made in this access context (the index of a record of thread, epoch and lockset). If the write was made under a lock,
+    /// the end of that critical section will be recorded.
     #[inline(always)]
     pub fn wrote(&mut self, context: u32) {
         let writer = self.contexts.get(context);
@@ -134,7 +140,8 @@ impl HappensBefore {
         }
     }
 
-    /// Whether a read by `reader` of a value written in context `writer` can give an edge. Cheap.
+    /// A cheap test of whether a read by `reader` can give a reads-from edge. The value must have been written by another thread, and both
+    /// threads must hold locks. `writer` is the index of the write's context (thread, epoch and lockset).
     #[inline(always)]
     pub fn may_read_from(&self, reader: ThreadId, writer: u32) -> bool {
         self.follows_reads && writer != 0 && self.lockset(reader) != Lockset::EMPTY && {
@@ -143,30 +150,32 @@ impl HappensBefore {
         }
     }
 
-    /// `reader` reads a value that was written in context `writer` (0: never written). Call this before the access is
-    /// checked.
+    /// Orders `reader` after the critical section that wrote the value that it reads, if both hold a common lock. `writer` is the index of
+    /// the write's context (thread, epoch and lockset), or 0 if there was no write. Call this before the access is checked for races.
     pub fn read_from(&mut self, reader: ThreadId, writer: u32) -> ReadEdge {
         if !self.may_read_from(reader, writer) {
             return ReadEdge::None;
         }
         let (written, t) = (self.contexts.get(writer), &mut self.threads[reader.index()]);
         let mut edge = ReadEdge::None;
-        for held in &t.held[t.held.len().saturating_sub(MAX_LOCKS)..] {
+        for held in &t.held[t.held.len().saturating_sub(MAX_HELD_LOCKS_CHECKED)..] {
             let is_common = written.lockset == t.lockset && held.mode == LockMode::Write
                 || written.lockset == Lockset::UNKNOWN
-                || [LockMode::Write, LockMode::Read]
-                    .into_iter()
-                    .any(|mode| excludes(held.mode, mode) && self.locksets.contains(written.lockset, held.lock, mode));
+                || [LockMode::Write, LockMode::Read].into_iter().any(|mode| {
+                    are_mutually_exclusive(held.mode, mode) && self.locksets.contains(written.lockset, held.lock, mode)
+                });
             let is_new = written.lockset != Lockset::UNKNOWN && t.clocks.hybrid.get(written.thread) < written.epoch;
             let pages = if !is_common {
                 0
             } else if is_new {
                 usize::MAX
             } else {
-                NEAR_PAGES
+                MAX_UNLOCK_SEARCH_PAGES
             };
             let mut pages = self.contexts.unlocks_after(writer).take(pages);
-            let Some((epoch, others)) = pages.find_map(|(page, offset)| page.find(held, written.epoch, offset)) else {
+            let Some((epoch, others)) =
+                pages.find_map(|(page, offset)| page.find_conflicting_unlock(held, written.epoch, offset))
+            else {
                 continue;
             };
             // A later unlock stands in for one that is gone, and adds no order if the write has it.
@@ -190,13 +199,14 @@ impl HappensBefore {
         edge
     }
 
-    /// Handles the end of the thread's outermost hold of `lock`. If the critical section wrote, records the unlock and advances the epoch.
+    /// Handles the thread's outermost unlock of `lock`. If the critical section wrote to memory, records the unlock and advances the
+    /// thread's epoch.
     #[inline(always)]
     pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
         let t = &mut self.threads[thread.index()];
         if self.follows_reads && t.has_written_under_lock {
             if let Some(unlocks) = self.contexts.next_unlocks(thread) {
-                unlocks.push((lock, mode), t.clocks.hybrid.get(thread), &t.clocks.hybrid, t.version);
+                unlocks.record_unlock((lock, mode), t.clocks.hybrid.get(thread), &t.clocks.hybrid, t.version);
             }
             t.clocks.hybrid.advance(thread);
             t.has_written_under_lock = t.lockset != Lockset::EMPTY;

@@ -1,4 +1,4 @@
-//! Detection in a single run, for a run that cannot be repeated: the last few accesses of every granule.
+//! Detects races in a single run, for a run that cannot be repeated, by keeping the last few accesses to every granule (8-byte block).
 //!
 //! This works as ThreadSanitizer does. A race is a conflicting pair that happens-before leaves unordered, and an access is forgotten when
 //! its granule (8-byte block) has no slot left for it. That costs more time and memory than the first of the usual two detection runs, but
@@ -13,13 +13,13 @@ use deadheat_model::ThreadId;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-const SLOTS: usize = 4;
-const PAGE: u64 = 4096;
-const GRANULES: usize = PAGE as usize / 8;
+const ACCESSES_PER_GRANULE: usize = 4;
+const PAGE_BYTES: u64 = 4096;
+const GRANULES_PER_PAGE: usize = PAGE_BYTES as usize / 8;
 /// The maximum number of the program's memory pages that have an access history. Each history takes eight times the size of its page.
-const MAX_PAGES: usize = 1 << 16;
+const MAX_TRACKED_PAGES: usize = 1 << 16;
 /// The size of the cache of recently used pages, which are found without hashing.
-const CACHED_PAGES: usize = 256;
+const PAGE_CACHE_SLOTS: usize = 256;
 
 /// One access to some bytes of a granule.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +36,7 @@ pub struct RecentAccess {
     pub flags: AccessFlags,
 }
 
-const EMPTY: RecentAccess = RecentAccess {
+const EMPTY_ACCESS_SLOT: RecentAccess = RecentAccess {
     thread: ThreadId::MAIN,
     epoch: 0,
     witness: 0,
@@ -49,9 +49,9 @@ const EMPTY: RecentAccess = RecentAccess {
 };
 
 impl RecentAccess {
-    /// Whether everything that conflicts with `other` conflicts with this one too.
+    /// Whether every access that conflicts with `other` also conflicts with `self`, so that `other` is redundant.
     #[inline(always)]
-    fn covers(&self, other: &RecentAccess) -> bool {
+    fn subsumes_access(&self, other: &RecentAccess) -> bool {
         let (own, its) = (self.flags, other.flags);
         other.mask & !self.mask == 0 && own.write >= its.write && own.atomic <= its.atomic && own.inexact <= its.inexact
     }
@@ -59,13 +59,13 @@ impl RecentAccess {
 
 /// The last few accesses of every granule (8-byte block), used to detect races in a single run as ThreadSanitizer does.
 pub struct RecentAccesses {
-    pages: Vec<Box<[[RecentAccess; SLOTS]]>>,
+    pages: Vec<Box<[[RecentAccess; ACCESSES_PER_GRANULE]]>>,
     /// Indices of `pages`, by the number of the page.
     index: HashMap<u64, u32, FxBuildHasher>,
-    cache: [(u64, u32); CACHED_PAGES],
+    cache: [(u64, u32); PAGE_CACHE_SLOTS],
     next_victim: usize,
-    /// How often all accesses were forgotten, because there were too many pages.
-    pub restarts: u64,
+    /// The number of times that all recorded accesses were discarded because the limit on tracked pages was reached.
+    pub overflow_resets: u64,
 }
 
 impl Default for RecentAccesses {
@@ -73,9 +73,9 @@ impl Default for RecentAccesses {
         RecentAccesses {
             pages: Vec::new(),
             index: HashMap::default(),
-            cache: [(u64::MAX, 0); CACHED_PAGES],
+            cache: [(u64::MAX, 0); PAGE_CACHE_SLOTS],
             next_victim: 0,
-            restarts: 0,
+            overflow_resets: 0,
         }
     }
 }
@@ -83,13 +83,13 @@ impl Default for RecentAccesses {
 impl RecentAccesses {
     /// Whether any access to the page of this address is known.
     #[inline]
-    pub fn has_page(&mut self, address: u64) -> bool {
-        self.find(address / PAGE).is_some()
+    pub fn has_accesses_in_page(&mut self, address: u64) -> bool {
+        self.find_page_index(address / PAGE_BYTES).is_some()
     }
 
     #[inline(always)]
-    fn find(&mut self, page: u64) -> Option<usize> {
-        let cached = &mut self.cache[page as usize % CACHED_PAGES];
+    fn find_page_index(&mut self, page: u64) -> Option<usize> {
+        let cached = &mut self.cache[page as usize % PAGE_CACHE_SLOTS];
         if cached.0 != page {
             *cached = (page, *self.index.get(&page)?);
         }
@@ -97,22 +97,23 @@ impl RecentAccesses {
     }
 
     #[cold]
-    fn add_page(&mut self, page: u64) -> usize {
-        if self.pages.len() == MAX_PAGES {
+    fn allocate_page_history(&mut self, page: u64) -> usize {
+        if self.pages.len() == MAX_TRACKED_PAGES {
             *self = RecentAccesses {
-                restarts: self.restarts + 1,
+                overflow_resets: self.overflow_resets + 1,
                 ..RecentAccesses::default()
             };
         }
         self.index.insert(page, self.pages.len() as u32);
-        self.pages.push(alloc::vec![[EMPTY; SLOTS]; GRANULES].into());
+        self.pages
+            .push(alloc::vec![[EMPTY_ACCESS_SLOT; ACCESSES_PER_GRANULE]; GRANULES_PER_PAGE].into());
         self.pages.len() - 1
     }
 
     /// Checks an access to a granule for races, and records it. `witness` is called for the access's identifier only if that is needed.
     /// `race` is called with each earlier access that races with the new one, and with the new one.
     #[inline(always)]
-    pub fn access(
+    pub fn check_and_record_access(
         &mut self,
         hb: &HappensBefore,
         granule: u64,
@@ -121,11 +122,11 @@ impl RecentAccesses {
         mut race: impl FnMut(&RecentAccess, &RecentAccess),
     ) {
         let page = self
-            .find(granule / PAGE)
-            .unwrap_or_else(|| self.add_page(granule / PAGE));
-        let slots = &mut self.pages[page][(granule % PAGE / 8) as usize];
+            .find_page_index(granule / PAGE_BYTES)
+            .unwrap_or_else(|| self.allocate_page_history(granule / PAGE_BYTES));
+        let slots = &mut self.pages[page][(granule % PAGE_BYTES / 8) as usize];
         // Whoever came since the same access of this epoch has compared itself with that.
-        if (slots.iter()).any(|old| old.thread == new.thread && old.epoch == new.epoch && old.covers(&new)) {
+        if (slots.iter()).any(|old| old.thread == new.thread && old.epoch == new.epoch && old.subsumes_access(&new)) {
             return;
         }
         new.witness = witness();
@@ -137,36 +138,38 @@ impl RecentAccesses {
                 if old.mask & new.mask != 0 && old.flags.conflicts(new.flags) {
                     race(old, &new);
                 }
-            } else if new.covers(old) {
-                (*old, free) = (EMPTY, free.or(Some(at)));
+            } else if new.subsumes_access(old) {
+                (*old, free) = (EMPTY_ACCESS_SLOT, free.or(Some(at)));
             } else if !old.flags.write {
                 ordered = Some(at);
             }
         }
         let at = free.or(ordered).unwrap_or_else(|| {
-            self.next_victim = (self.next_victim + 1) % SLOTS;
+            self.next_victim = (self.next_victim + 1) % ACCESSES_PER_GRANULE;
             self.next_victim
         });
         slots[at] = new;
     }
 
     /// Forgets the accesses to these bytes, because they now belong to another object.
-    pub fn forget(&mut self, start: u64, len: u64) {
+    pub fn clear_address_range(&mut self, start: u64, len: u64) {
         let end = start.saturating_add(len);
-        let pages = start / PAGE..end.div_ceil(PAGE);
+        let pages = start / PAGE_BYTES..end.div_ceil(PAGE_BYTES);
         if pages.end - pages.start > self.index.len() as u64 {
             let known: Vec<u64> = self.index.keys().copied().filter(|page| pages.contains(page)).collect();
-            known.into_iter().for_each(|page| self.forget_in(page, start, end));
+            known
+                .into_iter()
+                .for_each(|page| self.clear_range_in_page(page, start, end));
         } else {
-            pages.for_each(|page| self.forget_in(page, start, end));
+            pages.for_each(|page| self.clear_range_in_page(page, start, end));
         }
     }
 
-    fn forget_in(&mut self, page: u64, start: u64, end: u64) {
-        let Some(at) = self.find(page) else { return };
-        let (start, end) = (start.max(page * PAGE), end.min((page + 1) * PAGE));
+    fn clear_range_in_page(&mut self, page: u64, start: u64, end: u64) {
+        let Some(at) = self.find_page_index(page) else { return };
+        let (start, end) = (start.max(page * PAGE_BYTES), end.min((page + 1) * PAGE_BYTES));
         for (granule, mask) in crate::atomics::parts(start, end.saturating_sub(start)) {
-            let slots = &mut self.pages[at][(granule % PAGE / 8) as usize];
+            let slots = &mut self.pages[at][(granule % PAGE_BYTES / 8) as usize];
             slots.iter_mut().for_each(|slot| slot.mask &= !mask);
         }
     }
@@ -186,11 +189,14 @@ mod tests {
             thread,
             epoch: hb.full_epoch(thread),
             mask,
-            flags: AccessFlags { write, ..EMPTY.flags },
-            ..EMPTY
+            flags: AccessFlags {
+                write,
+                ..EMPTY_ACCESS_SLOT.flags
+            },
+            ..EMPTY_ACCESS_SLOT
         };
         let mut found = Vec::new();
-        all.access(hb, DATA, new, || mask.into(), |old, _| found.push(old.witness));
+        all.check_and_record_access(hb, DATA, new, || mask.into(), |old, _| found.push(old.witness));
         found
     }
 
@@ -204,7 +210,7 @@ mod tests {
         hb.release_edge(OTHER, 9);
         hb.acquire_edge(ThreadId::MAIN, 9);
         assert_eq!(races(&mut all, &hb, ThreadId::MAIN, 0xff, true), []);
-        all.forget(DATA, 4);
+        all.clear_address_range(DATA, 4);
         assert_eq!(races(&mut all, &hb, OTHER, 0x0f, true), []);
         assert_eq!(races(&mut all, &hb, OTHER, 0x10, false), [0xff]);
     }

@@ -16,128 +16,143 @@ use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
 /// A bit set of sequentially consistent (SC) operations in the current window: the latest operations, whose order is still open.
-pub(crate) type Nodes = u64;
+pub(crate) type ScOperationSet = u64;
 
-/// A stored set of sequentially consistent operations. It reads as empty once the window that contains them has closed.
+/// A bit set of sequentially consistent operations, tagged with its window (a batch of up to 64 operations whose order is still open). It
+/// reads as empty once that window has closed.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Kept {
+pub(crate) struct ExpiringSeqCstOperationSet {
     window: u64,
-    nodes: Nodes,
+    nodes: ScOperationSet,
 }
 
-struct Node {
+struct ScOperation {
     thread: ThreadId,
     epoch: Epoch,
     /// The address that the operation accesses, or `None` for a fence.
     address: Option<u64>,
     /// The first epoch in which the operation's thread can have made a release at another location.
-    left_in: Epoch,
+    first_epoch_elsewhere: Epoch,
     /// The operations that must precede this one in the total order.
-    after: Nodes,
+    predecessors: ScOperationSet,
 }
 
-/// A thread's latest accesses, which are all to one location.
+/// A thread's latest series of consecutive atomic accesses that all go to one location.
 #[derive(Clone, Copy)]
-struct Streak {
+struct SameLocationAccessSeries {
     address: u64,
-    /// The operations that precede every sequentially consistent access of this streak.
-    earlier: Kept,
-    members: Kept,
+    /// The sequentially consistent operations that precede every sequentially consistent access in this series of accesses to one location.
+    earlier: ExpiringSeqCstOperationSet,
+    members: ExpiringSeqCstOperationSet,
 }
 
 #[derive(Default)]
-pub(crate) struct ScOrder {
-    /// The number of sequentially consistent operations in closed windows. It also identifies the current window.
-    closed: u64,
-    nodes: Vec<Node>,
+pub(crate) struct SeqCstOrder {
+    /// The number of sequentially consistent operations in closed windows (earlier batches, whose order is final). It also identifies the
+    /// current window.
+    finalised_operation_count: u64,
+    nodes: Vec<ScOperation>,
     /// For each thread, its latest series of accesses to a single location.
-    streaks: Vec<Option<Streak>>,
-    /// The fences among the operations of the current window, with their vector clocks.
-    fences: Vec<(Nodes, VectorClock)>,
+    streaks: Vec<Option<SameLocationAccessSeries>>,
+    /// The sequentially consistent fences of the current window (the operations whose order is still open), each as its bit and its vector
+    /// clock.
+    fences: Vec<(ScOperationSet, VectorClock)>,
     /// Constraints on future fences: if an access of this thread and epoch happens before a fence, the fence must follow these operations.
-    owed: Vec<(ThreadId, Epoch, Nodes)>,
-    /// An operation of this window precedes one that was executed earlier.
+    future_fence_constraints: Vec<(ThreadId, Epoch, ScOperationSet)>,
+    /// Whether an operation of the current window (the operations whose order is still open) must precede one that was executed earlier.
     is_inverted: bool,
-    /// The position of the last operation of the latest closed window whose order differed from the order of execution.
+    /// The position, in order of execution, of the last operation of the latest closed window (batch of operations) whose total order
+    /// differed from the order of execution.
     inverted_until: u64,
 }
 
-impl ScOrder {
-    /// The number of operations in closed windows. Their positions in the order of execution range from 1 to this number.
-    pub fn closed(&self) -> u64 {
-        self.closed
+impl SeqCstOrder {
+    /// The number of sequentially consistent operations in closed windows (earlier batches, whose order is final). Their positions in the
+    /// order of execution range from 1 to this number.
+    pub fn finalised_operation_count(&self) -> u64 {
+        self.finalised_operation_count
     }
 
-    /// The last position in execution order whose operation may precede the operation at `place`, which is in a closed window.
-    pub fn latest_before(&self, place: u64) -> u64 {
+    /// The last position, in order of execution, of an operation that may precede the operation at position `place` in the total order.
+    /// That operation must be in a closed window (a batch whose order is final).
+    pub fn last_possible_predecessor(&self, place: u64) -> u64 {
         if place == 0 { 0 } else { place.max(self.inverted_until) }
     }
 
-    /// Closes the current window, so that all sequentially consistent operations so far precede all later ones.
-    pub fn close(&mut self) {
-        self.closed += self.nodes.len() as u64;
+    /// Closes the current window (the batch of operations whose order is still open), so that all sequentially consistent operations so far
+    /// precede all later ones.
+    pub fn finalise_pending_operations(&mut self) {
+        self.finalised_operation_count += self.nodes.len() as u64;
         if core::mem::take(&mut self.is_inverted) {
-            self.inverted_until = self.closed;
+            self.inverted_until = self.finalised_operation_count;
         }
         self.nodes.clear();
         self.fences.clear();
-        self.owed.clear();
+        self.future_fence_constraints.clear();
     }
 
-    /// Makes sure that the next two operations, the parts of one read-modify-write, fit into the window.
-    pub fn reserve(&mut self) {
-        if self.nodes.len() + 2 > Nodes::BITS as usize {
-            self.close();
+    /// Closes the current window (a batch of up to 64 sequentially consistent operations) unless two more fit into it, so that the two
+    /// parts of a read-modify-write stay together.
+    pub fn reserve_slots_for_read_modify_write(&mut self) {
+        if self.nodes.len() + 2 > ScOperationSet::BITS as usize {
+            self.finalise_pending_operations();
         }
     }
 
-    /// Whether the current window has any operation.
-    pub fn has_operations(&self) -> bool {
+    /// Whether there is any sequentially consistent operation in the current window, the batch whose order is still open.
+    pub fn has_operations_with_undecided_order(&self) -> bool {
         !self.nodes.is_empty()
     }
 
-    pub fn get(&self, kept: Kept) -> Nodes {
-        if kept.window == self.closed { kept.nodes } else { 0 }
+    pub fn unexpired_operations_in_set(&self, kept: ExpiringSeqCstOperationSet) -> ScOperationSet {
+        if kept.window == self.finalised_operation_count {
+            kept.nodes
+        } else {
+            0
+        }
     }
 
-    pub fn keep(&self, kept: &mut Kept, more: Nodes) {
-        *kept = Kept {
-            window: self.closed,
-            nodes: self.get(*kept) | more,
+    pub fn add_operations_to_expiring_set(&self, kept: &mut ExpiringSeqCstOperationSet, more: ScOperationSet) {
+        *kept = ExpiringSeqCstOperationSet {
+            window: self.finalised_operation_count,
+            nodes: self.unexpired_operations_in_set(*kept) | more,
         };
     }
 
-    fn nodes_where(&self, holds: impl Fn(&Node) -> bool) -> Nodes {
+    fn operations_matching(&self, holds: impl Fn(&ScOperation) -> bool) -> ScOperationSet {
         let newest_first = self.nodes.iter().rev();
-        newest_first.fold(0, |nodes, node| nodes << 1 | Nodes::from(holds(node)))
+        newest_first.fold(0, |nodes, node| nodes << 1 | ScOperationSet::from(holds(node)))
     }
 
-    /// The fences among these operations.
-    pub fn only_fences(&self, nodes: Nodes) -> Nodes {
+    /// The fences in this set of sequentially consistent operations.
+    pub fn fences_among(&self, nodes: ScOperationSet) -> ScOperationSet {
         self.fences.iter().fold(0, |all, (bit, _)| all | bit) & nodes
     }
 
-    fn streak(&self, thread: ThreadId, address: u64) -> Option<Streak> {
+    fn latest_access_series_at_address(&self, thread: ThreadId, address: u64) -> Option<SameLocationAccessSeries> {
         (*self.streaks.get(thread.index())?).filter(|streak| streak.address == address)
     }
 
     /// The operations that happens-before orders before the thread's next access, if that is sequentially consistent. `clock` is the
     /// thread's clock before the access acquires.
-    pub fn before_access(&self, thread: ThreadId, clock: &VectorClock, address: u64) -> Nodes {
-        let of_others = match self.streak(thread, address) {
-            Some(streak) => self.get(streak.earlier),
-            None => self.nodes_where(|node| clock.get(node.thread) >= node.left_in),
+    pub fn predecessors_of_next_access(&self, thread: ThreadId, clock: &VectorClock, address: u64) -> ScOperationSet {
+        let of_others = match self.latest_access_series_at_address(thread, address) {
+            Some(streak) => self.unexpired_operations_in_set(streak.earlier),
+            None => self.operations_matching(|node| clock.get(node.thread) >= node.first_epoch_elsewhere),
         };
-        of_others | self.nodes_where(|node| node.thread == thread) | self.fences_before(clock)
+        of_others | self.operations_matching(|node| node.thread == thread) | self.fences_happening_before(clock)
     }
 
     /// Notes that the thread begins an access to `address`. `clock` is the thread's clock before the access acquires.
     pub fn begin_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64) {
-        if self.streak(thread, address).is_none() {
-            let (mut earlier, members) = (Kept::default(), Kept::default());
-            self.keep(&mut earlier, self.before_access(thread, clock, address));
+        if self.latest_access_series_at_address(thread, address).is_none() {
+            let (mut earlier, members) = (
+                ExpiringSeqCstOperationSet::default(),
+                ExpiringSeqCstOperationSet::default(),
+            );
+            self.add_operations_to_expiring_set(&mut earlier, self.predecessors_of_next_access(thread, clock, address));
             self.streaks.resize(self.streaks.len().max(thread.index() + 1), None);
-            self.streaks[thread.index()] = Some(Streak {
+            self.streaks[thread.index()] = Some(SameLocationAccessSeries {
                 address,
                 earlier,
                 members,
@@ -145,18 +160,19 @@ impl ScOrder {
         }
     }
 
-    /// Notes that the thread's current access, to `address`, releases this epoch.
-    pub fn releases(&mut self, (thread, epoch): (ThreadId, Epoch), address: u64) {
+    /// Notes that the thread's current access, to `address`, is a release in this epoch. The thread's preceding sequentially consistent
+    /// accesses to that address are thereby not released at another location before the next epoch.
+    pub fn note_release_at_address(&mut self, (thread, epoch): (ThreadId, Epoch), address: u64) {
         let members = self
-            .streak(thread, address)
-            .map_or(0, |streak| self.get(streak.members));
+            .latest_access_series_at_address(thread, address)
+            .map_or(0, |streak| self.unexpired_operations_in_set(streak.members));
         for (_, node) in self
             .nodes
             .iter_mut()
             .enumerate()
             .filter(|(at, _)| members >> at & 1 == 1)
         {
-            node.left_in = epoch + 1;
+            node.first_epoch_elsewhere = epoch + 1;
         }
     }
 
@@ -167,17 +183,18 @@ impl ScOrder {
         }
     }
 
-    /// The fences of the current window that happen before the event with this vector clock.
-    pub fn fences_before(&self, clock: &VectorClock) -> Nodes {
-        self.fences_where(|fence, _| clock.get(fence.thread) >= fence.epoch)
+    /// The sequentially consistent fences that happen before the event with this vector clock. Only the current window (the operations
+    /// whose order is still open) is searched.
+    pub fn fences_happening_before(&self, clock: &VectorClock) -> ScOperationSet {
+        self.fences_matching(|fence, _| clock.get(fence.thread) >= fence.epoch)
     }
 
-    /// The fences that one of these accesses happens before.
-    pub fn fences_after(&self, accesses: &[(ThreadId, Epoch)]) -> Nodes {
-        self.fences_where(|_, clock| accesses.iter().any(|(thread, epoch)| clock.get(*thread) >= *epoch))
+    /// The sequentially consistent fences that at least one of these accesses, each given as thread and epoch, happens before.
+    pub fn fences_happening_after(&self, accesses: &[(ThreadId, Epoch)]) -> ScOperationSet {
+        self.fences_matching(|_, clock| accesses.iter().any(|(thread, epoch)| clock.get(*thread) >= *epoch))
     }
 
-    fn fences_where(&self, holds: impl Fn(&Node, &VectorClock) -> bool) -> Nodes {
+    fn fences_matching(&self, holds: impl Fn(&ScOperation, &VectorClock) -> bool) -> ScOperationSet {
         let found = self
             .fences
             .iter()
@@ -185,65 +202,85 @@ impl ScOrder {
         found.fold(0, |nodes, (bit, _)| nodes | bit)
     }
 
-    /// These operations and all that must precede one of them.
-    pub fn closure(&self, nodes: Nodes) -> Nodes {
+    /// These sequentially consistent operations, together with all operations that must precede one of them in the total order.
+    pub fn with_all_predecessors(&self, nodes: ScOperationSet) -> ScOperationSet {
         let (mut all, mut left) = (nodes, nodes);
         while let Some(last) = left.checked_ilog2() {
-            let after = self.nodes[last as usize].after;
+            let after = self.nodes[last as usize].predecessors;
             (all, left) = (all | after, left & !after & !(1 << last));
         }
         all
     }
 
-    /// Adds a sequentially consistent access that must follow `earlier` and has already acquired. Returns its bit and its position.
-    pub fn add_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64, earlier: Nodes) -> (Nodes, u64) {
-        let here = self.nodes_where(|node| node.address == Some(address) && clock.get(node.thread) >= node.epoch);
-        let earlier = earlier | here | self.before_access(thread, clock, address);
-        let (bit, place) = self.add(thread, clock, Some(address), earlier);
-        if let Some(mut streak) = self.streak(thread, address) {
-            self.keep(&mut streak.members, bit);
+    /// Adds a sequentially consistent access that must follow the operations `earlier`. `clock` must already include the access's acquire.
+    /// Returns the set that holds only this access, and its position in the order of execution.
+    pub fn add_access(
+        &mut self,
+        thread: ThreadId,
+        clock: &VectorClock,
+        address: u64,
+        earlier: ScOperationSet,
+    ) -> (ScOperationSet, u64) {
+        let here =
+            self.operations_matching(|node| node.address == Some(address) && clock.get(node.thread) >= node.epoch);
+        let earlier = earlier | here | self.predecessors_of_next_access(thread, clock, address);
+        let (bit, place) = self.add_operation(thread, clock, Some(address), earlier);
+        if let Some(mut streak) = self.latest_access_series_at_address(thread, address) {
+            self.add_operations_to_expiring_set(&mut streak.members, bit);
             self.streaks[thread.index()] = Some(streak);
         }
         (bit, place)
     }
 
-    fn add(&mut self, thread: ThreadId, clock: &VectorClock, address: Option<u64>, earlier: Nodes) -> (Nodes, u64) {
+    fn add_operation(
+        &mut self,
+        thread: ThreadId,
+        clock: &VectorClock,
+        address: Option<u64>,
+        earlier: ScOperationSet,
+    ) -> (ScOperationSet, u64) {
         let (bit, epoch) = (1 << self.nodes.len(), clock.get(thread));
-        self.nodes.push(Node {
+        self.nodes.push(ScOperation {
             thread,
             epoch,
             address,
-            left_in: epoch,
-            after: self.closure(earlier),
+            first_epoch_elsewhere: epoch,
+            predecessors: self.with_all_predecessors(earlier),
         });
-        (bit, self.closed + self.nodes.len() as u64)
+        (bit, self.finalised_operation_count + self.nodes.len() as u64)
     }
 
     /// Adds a sequentially consistent fence, and returns its position in the order of execution.
     pub fn add_fence(&mut self, thread: ThreadId, clock: &VectorClock) -> u64 {
-        self.reserve();
-        let owed = self.owed.iter().filter(|(of, epoch, _)| clock.get(*of) >= *epoch);
-        let before = self.nodes_where(|node| clock.get(node.thread) >= node.epoch);
-        let (bit, place) = self.add(thread, clock, None, owed.fold(before, |all, owed| all | owed.2));
+        self.reserve_slots_for_read_modify_write();
+        let owed = self
+            .future_fence_constraints
+            .iter()
+            .filter(|(of, epoch, _)| clock.get(*of) >= *epoch);
+        let before = self.operations_matching(|node| clock.get(node.thread) >= node.epoch);
+        let (bit, place) = self.add_operation(thread, clock, None, owed.fold(before, |all, owed| all | owed.2));
         self.fences.push((bit, clock.clone()));
         place
     }
 
     /// Records that every future fence which the access of this thread and epoch happens before must follow `nodes`.
-    pub fn owe(&mut self, (thread, epoch): (ThreadId, Epoch), nodes: Nodes) {
-        let known = self.owed.iter().filter(|owed| owed.0 == thread && owed.1 <= epoch);
+    pub fn constrain_future_fences(&mut self, (thread, epoch): (ThreadId, Epoch), nodes: ScOperationSet) {
+        let known = self
+            .future_fence_constraints
+            .iter()
+            .filter(|owed| owed.0 == thread && owed.1 <= epoch);
         let new = nodes & !known.fold(0, |all, owed| all | owed.2);
         if new != 0 {
-            self.owed.push((thread, epoch, new));
+            self.future_fence_constraints.push((thread, epoch, new));
         }
     }
 
     /// Adds the constraint that the operations `first` precede the operations `then`.
-    pub fn order(&mut self, first: Nodes, then: Nodes) {
-        let first = self.closure(first);
+    pub fn add_order_constraint(&mut self, first: ScOperationSet, then: ScOperationSet) {
+        let first = self.with_all_predecessors(first);
         for (at, node) in self.nodes.iter_mut().enumerate() {
-            if (node.after | 1 << at) & then != 0 {
-                node.after |= first;
+            if (node.predecessors | 1 << at) & then != 0 {
+                node.predecessors |= first;
                 self.is_inverted |= first >> at != 0;
             }
         }

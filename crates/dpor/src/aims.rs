@@ -4,54 +4,59 @@
 //! another thread has accessed the location, as with a hazard pointer or a busy state.
 
 use deadheat_model::ThreadId;
-use deadheat_model::execution::{Action, Aim, Log, Operation};
+use deadheat_model::execution::{Log, LoggedEventAction, SyncAccessKind, WriteThenAccessGoal};
 use std::collections::BTreeMap;
 
 /// The maximum number of targeted runs (aims) that are derived from the log of one run.
-const MAX_AIMS: usize = 256;
+const MAX_TARGETED_RUNS_PER_LOG: usize = 256;
 
 /// The targeted runs that a log suggests, each of which lets an access see an intermediate value of another thread. The flag is false for a
 /// compare-exchange, which matters more than a load, since it acts on the value.
-pub fn of(log: &Log) -> Vec<(bool, Aim)> {
+pub fn propose_targeted_runs(log: &Log) -> Vec<(bool, WriteThenAccessGoal)> {
     #[derive(Default)]
-    struct Location {
+    struct LocationAccessSummary {
         /// The thread and event key of the last write, if no other thread has accessed the location since.
-        unseen: Option<(ThreadId, u32)>,
+        last_unobserved_write: Option<(ThreadId, u32)>,
         intermediate: Vec<(ThreadId, u32)>,
         reads: Vec<(ThreadId, u32, bool)>,
     }
-    fn add<T: PartialEq>(all: &mut Vec<T>, new: T) {
-        if !all.contains(&new) && all.len() < MAX_AIMS {
+    fn push_unique_up_to_limit<T: PartialEq>(all: &mut Vec<T>, new: T) {
+        if !all.contains(&new) && all.len() < MAX_TARGETED_RUNS_PER_LOG {
             all.push(new);
         }
     }
-    let mut locations: BTreeMap<u32, Location> = BTreeMap::new();
+    let mut locations: BTreeMap<u32, LocationAccessSummary> = BTreeMap::new();
     for event in &log.events {
-        let Action::Access(access) = &event.action else {
+        let LoggedEventAction::Access(access) = &event.action else {
             continue;
         };
-        if matches!(access.operation, Operation::Primitive(_) | Operation::Conditional) {
+        if matches!(
+            access.operation,
+            SyncAccessKind::Primitive(_) | SyncAccessKind::Conditional
+        ) {
             continue;
         }
         let location = locations.entry(access.location).or_default();
-        location.unseen.take_if(|(writer, _)| *writer != event.thread);
-        if access.operation != Operation::Store {
-            add(
+        location
+            .last_unobserved_write
+            .take_if(|(writer, _)| *writer != event.thread);
+        if access.operation != SyncAccessKind::Store {
+            push_unique_up_to_limit(
                 &mut location.reads,
-                (event.thread, event.key, access.operation != Operation::Exchange),
+                (event.thread, event.key, access.operation != SyncAccessKind::Exchange),
             );
         }
         if access.written.is_some_and(|value| value != access.found)
-            && let Some(earlier) = location.unseen.replace((event.thread, event.key))
+            && let Some(earlier) = location.last_unobserved_write.replace((event.thread, event.key))
         {
-            add(&mut location.intermediate, earlier);
+            push_unique_up_to_limit(&mut location.intermediate, earlier);
         }
     }
     let mut aims = Vec::new();
     for location in locations.values() {
         for &(writer, write) in &location.intermediate {
             for &(_, read, is_load) in location.reads.iter().filter(|(reader, ..)| *reader != writer) {
-                add(&mut aims, (is_load, Aim { writer, write, read }));
+                push_unique_up_to_limit(&mut aims, (is_load, WriteThenAccessGoal { writer, write, read }));
             }
         }
     }

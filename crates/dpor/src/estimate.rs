@@ -1,14 +1,14 @@
 //! Estimates the number of executions by random descents (Knuth, *Estimating the efficiency of backtrack programs*, 1975).
 //!
-//! A descent starts at a random branch of the frontier and goes on with a random child. Its runs belong to the search, so none is wasted,
-//! and they also reach executions with many preemptions early.
+//! A descent starts at a random branch (partial execution graph) of the search frontier and continues with a random child. Its runs are
+//! part of the search, so none is wasted, and they also reach executions with many preemptions early.
 
-use crate::frontier::Frontier;
+use crate::frontier::DporFrontier;
 use deadheat_schedule::Rng;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Descent {
+struct RandomTreeDescent {
     /// The number of the frontier branch that this random descent has reached.
     number: u64,
     /// The estimated number of branches that the descent's current branch represents.
@@ -18,46 +18,47 @@ struct Descent {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Estimator {
+pub(crate) struct ExecutionCountEstimator {
     random: u64,
-    descents: Vec<Descent>,
+    descents: Vec<RandomTreeDescent>,
     /// The sum and the number of the estimates of the descents that have ended.
     ended: (f64, u32),
 }
 
-impl Estimator {
-    pub fn new(seed: u64) -> Estimator {
-        Estimator {
+impl ExecutionCountEstimator {
+    pub fn new(seed: u64) -> ExecutionCountEstimator {
+        ExecutionCountEstimator {
             random: seed,
-            ..Estimator::default()
+            ..ExecutionCountEstimator::default()
         }
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_index_below(&mut self, bound: usize) -> usize {
         self.random = Rng::new(self.random).bits();
         (self.random % bound.max(1) as u64) as usize
     }
 
     /// Starts new random descents until there are `count`, and returns the numbers of the branches that the descents have reached.
-    pub fn next(&mut self, frontier: &Frontier, executions: u64, count: usize) -> Vec<u64> {
+    pub fn next_branches_to_sample(&mut self, frontier: &DporFrontier, executions: u64, count: usize) -> Vec<u64> {
         self.descents.retain(|descent| frontier.get(descent.number).is_some());
         while self.descents.len() < count
-            && let Some(number) = frontier.nth(self.below(frontier.len()))
+            && let Some(number) = frontier.nth_branch_number(self.random_index_below(frontier.len()))
         {
             let (weight, total) = (frontier.len() as f64, executions as f64);
-            self.descents.push(Descent { number, weight, total });
+            self.descents.push(RandomTreeDescent { number, weight, total });
         }
         self.descents.iter().map(|descent| descent.number).collect()
     }
 
-    /// Moves the descents at branch `number`, which has just been run, to random children. `is_execution` says whether that run counts.
-    pub fn expanded(&mut self, number: u64, is_execution: bool, children: &[u64]) {
+    /// Moves the random descents that are at branch `number`, which has just been run, to random children of that branch. `is_execution`
+    /// says whether that run was a new execution, which adds to the estimate.
+    pub fn on_branch_expanded(&mut self, number: u64, is_execution: bool, children: &[u64]) {
         for mut descent in Vec::from_iter(self.descents.extract_if(.., |descent| descent.number == number)) {
             descent.total += if is_execution { descent.weight } else { 0.0 };
-            match children.get(self.below(children.len())) {
+            match children.get(self.random_index_below(children.len())) {
                 Some(&number) => {
                     let weight = descent.weight * children.len() as f64;
-                    self.descents.push(Descent {
+                    self.descents.push(RandomTreeDescent {
                         number,
                         weight,
                         ..descent
@@ -69,7 +70,7 @@ impl Estimator {
     }
 
     /// The estimated number of executions: the mean over all descents. Unfinished descents count with what they have reached.
-    pub fn total(&self) -> u64 {
+    pub fn estimated_executions(&self) -> u64 {
         let running: f64 = self.descents.iter().map(|descent| descent.total + descent.weight).sum();
         ((self.ended.0 + running) / (f64::from(self.ended.1) + self.descents.len() as f64).max(1.0)) as u64
     }

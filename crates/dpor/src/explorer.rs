@@ -1,22 +1,29 @@
-//! The state of an exhaustive search. It can be stored at any time, since a branch stays in the frontier until its result is applied.
+//! The state of an exhaustive search. It can be stored at any time, since a branch (a partial execution graph that needs a run) stays in
+//! the frontier until its result is applied.
+//!
+//! Jobs are handed out in batches that do not depend on the number of workers. All shards make the same runs until the frontier is large
+//! enough to be split among them.
 
-use crate::estimate::Estimator;
-use crate::frontier::{Branch, Frontier};
-use crate::job::{Bounds, Expansion, Job, Knowledge, Lessons, Reached, Status};
-use deadheat_model::execution::{Aim, Obstacle, Role};
+use crate::estimate::ExecutionCountEstimator;
+use crate::frontier::{DporFrontier, SearchBranch};
+use crate::job::{
+    DporJob, DporJobResult, DporRunStatus, EnumerationBounds, LearnedCodeProperties, ReusableDporKnowledge,
+    SearchLimitsReached,
+};
+use deadheat_model::execution::{DporCallStackTreatment, Obstacle, WriteThenAccessGoal};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The minimum and maximum number of jobs in a batch. Between these limits, the size is an eighth of the runs so far.
-const BATCH: (u64, u64) = (8, 256);
+const MIN_AND_MAX_BATCH_SIZE: (u64, u64) = (8, 256);
 /// One in this many jobs follows a random descent, which serves to estimate the number of executions.
-const JOBS_PER_DESCENT: usize = 4;
+const JOBS_PER_ESTIMATION_SAMPLE: usize = 4;
 /// All shards make the same runs until the frontier has this many branches for each shard. Then they split it.
-const BRANCHES_PER_SHARD: usize = 64;
+const MIN_SPLIT_BRANCHES_PER_SHARD: usize = 64;
 
 /// The number of initial runs whose logs are searched for aims: targeted runs that let an access see an intermediate value.
-const RUNS_WITH_AIMS: u64 = 32;
+const RUNS_SCANNED_FOR_TARGETS: u64 = 32;
 
 /// One of several processes that share a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,15 +41,17 @@ pub struct Progress {
     pub executions: u64,
     /// The number of runs that the enumeration has made, including those that gave no new execution.
     pub runs: u64,
-    /// The number of additional, targeted runs from [`Explorer::aimed_jobs`].
-    pub aimed_runs: u64,
+    /// The number of additional runs, outside the enumeration, that each let an access see another thread's intermediate value
+    /// ([`DporExplorer::targeted_jobs`]).
+    pub targeted_runs: u64,
     /// The estimated number of all executions.
     pub estimate: u64,
-    /// No job is left.
+    /// The search has no runs left to make, because it has enumerated everything or has given up.
     pub is_finished: bool,
     /// All executions with at most this many preemptions were made.
     pub preemptions: Option<u32>,
-    /// The number of runs that did not follow their scripts. The executions that would have been derived from them are missing.
+    /// The number of runs that did not follow their prescribed schedules. The executions that would have been derived from them are
+    /// missing.
     pub diverged: u64,
     /// The number of runs that failed or had a race.
     pub failed: u64,
@@ -50,8 +59,8 @@ pub struct Progress {
     pub obstacle: Option<Obstacle>,
     /// The number of call stacks whose operations are treated as spin loops that wait for another thread.
     pub spin_loops: u32,
-    /// The fixed bounds of the search that have left out executions.
-    pub reached: Reached,
+    /// Which of the search's built-in limits (on timeouts and on stale loop iterations) have caused executions to be left out.
+    pub limits_reached: SearchLimitsReached,
 }
 
 impl Progress {
@@ -63,42 +72,44 @@ impl Progress {
 
 /// The state of an exhaustive search over a program's executions. It hands out jobs, takes their results, and can be stored at any time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Explorer {
-    bounds: Bounds,
+pub struct DporExplorer {
+    bounds: EnumerationBounds,
     seed: u64,
     /// This process's shard of the search. `None` if the search is not sharded, or once the frontier has been split among the shards.
     shard: Option<Shard>,
-    knowledge: Arc<Knowledge>,
-    frontier: Frontier,
-    /// The branches of the current batch that have no result yet.
+    knowledge: Arc<LearnedCodeProperties>,
+    frontier: DporFrontier,
+    /// The numbers of the branches (partial execution graphs) in the current batch of jobs that have no result yet.
     batch: VecDeque<u64>,
-    /// What was known about the program's code when the current batch began.
-    batch_knowledge: Arc<Knowledge>,
-    estimator: Estimator,
-    counts: Counts,
-    /// The targeted runs (aims): first the `aimed_runs` that were made, then the pending ones. The flag says whether the access is a load.
-    aims: Vec<(bool, Aim)>,
+    /// A snapshot of `knowledge` (call stack roles and loop properties learned from runs) from when the current batch of jobs began.
+    batch_knowledge: Arc<LearnedCodeProperties>,
+    estimator: ExecutionCountEstimator,
+    counts: DporSearchCounters,
+    /// The targeted runs, each of which lets an access see an intermediate value: first the `aimed_runs` that were made, then the pending
+    /// ones. The flag says whether the access is a load.
+    aims: Vec<(bool, WriteThenAccessGoal)>,
     aimed_runs: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct Counts {
+struct DporSearchCounters {
     executions: u64,
     runs: u64,
     diverged: u64,
     failed: u64,
-    /// The lowest preemption bound of any branch whose run diverged from its script, so that its executions were lost.
+    /// The lowest preemption bound of any branch (partial execution graph) whose run did not follow its prescribed schedule, so that its
+    /// executions were lost.
     lost_preemptions: Option<u32>,
     obstacle: Option<Obstacle>,
-    reached: Reached,
+    reached: SearchLimitsReached,
 }
 
-impl Explorer {
+impl DporExplorer {
     /// A search that has made no run. The seed changes only the order of the executions.
-    pub fn new(bounds: Bounds, seed: u64, shard: Option<Shard>) -> Explorer {
-        let mut frontier = Frontier::default();
-        frontier.push(Branch::default());
-        Explorer {
+    pub fn new(bounds: EnumerationBounds, seed: u64, shard: Option<Shard>) -> DporExplorer {
+        let mut frontier = DporFrontier::default();
+        frontier.push(SearchBranch::default());
+        DporExplorer {
             bounds,
             seed,
             shard,
@@ -106,51 +117,54 @@ impl Explorer {
             frontier,
             batch: VecDeque::new(),
             batch_knowledge: Arc::default(),
-            estimator: Estimator::new(seed),
-            counts: Counts::default(),
+            estimator: ExecutionCountEstimator::new(seed),
+            counts: DporSearchCounters::default(),
             aims: Vec::new(),
             aimed_runs: 0,
         }
     }
 
     /// A new, unsharded search that starts with what earlier searches have learned about the same program.
-    pub fn after(lessons: &Lessons, bounds: Bounds, seed: u64) -> Explorer {
-        Explorer {
+    pub fn with_prior_knowledge(lessons: &ReusableDporKnowledge, bounds: EnumerationBounds, seed: u64) -> DporExplorer {
+        DporExplorer {
             knowledge: lessons.0.clone(),
-            ..Explorer::new(bounds, seed, None)
+            ..DporExplorer::new(bounds, seed, None)
         }
     }
 
     /// What this search has learned about the program's code, for use in searches with other inputs.
-    pub fn lessons(&self) -> Lessons {
-        Lessons(self.knowledge.clone())
+    pub fn reusable_knowledge(&self) -> ReusableDporKnowledge {
+        ReusableDporKnowledge(self.knowledge.clone())
     }
 
-    /// The bounds of this search.
-    pub fn bounds(&self) -> Bounds {
+    /// The memory model and the limit on spurious events with which this search enumerates executions.
+    pub fn bounds(&self) -> EnumerationBounds {
         self.bounds
     }
 
-    /// The next jobs; none if the search is finished. Their results must be applied in order. Jobs without a result are handed out again.
-    pub fn jobs(&mut self) -> Vec<Job> {
+    /// The next batch of runs to make; empty if the search is finished. Their results must be applied in order. Jobs without a result are
+    /// handed out again.
+    pub fn next_job_batch(&mut self) -> Vec<DporJob> {
         self.batch.retain(|number| self.frontier.get(*number).is_some());
         if self.batch.is_empty() && self.counts.obstacle.is_none() {
-            self.split();
-            let size = (self.counts.runs / 8).clamp(BATCH.0, BATCH.1) as usize;
-            let mut numbers = self
-                .estimator
-                .next(&self.frontier, self.counts.executions, size / JOBS_PER_DESCENT);
-            numbers.extend(self.frontier.first(size - numbers.len().min(size / 2)));
+            self.split_frontier_among_shards();
+            let size = (self.counts.runs / 8).clamp(MIN_AND_MAX_BATCH_SIZE.0, MIN_AND_MAX_BATCH_SIZE.1) as usize;
+            let mut numbers = self.estimator.next_branches_to_sample(
+                &self.frontier,
+                self.counts.executions,
+                size / JOBS_PER_ESTIMATION_SAMPLE,
+            );
+            numbers.extend(self.frontier.next_branches_to_run(size - numbers.len().min(size / 2)));
             numbers.sort_unstable();
             numbers.dedup();
             (self.batch, self.batch_knowledge) = (numbers.into(), self.knowledge.clone());
         }
         let job = |number: &u64| {
-            Some(Job {
+            Some(DporJob {
                 number: *number,
                 branch: self.frontier.get(*number)?.clone(),
                 aim: None,
-                seeks_aims: self.counts.runs < RUNS_WITH_AIMS,
+                seeks_aims: self.counts.runs < RUNS_SCANNED_FOR_TARGETS,
                 bounds: self.bounds,
                 knowledge: self.batch_knowledge.clone(),
             })
@@ -158,18 +172,19 @@ impl Explorer {
         self.batch.iter().filter_map(job).collect()
     }
 
-    /// At most `count` jobs that each let an access see an intermediate value. They find bugs early where the search cannot finish.
-    pub fn aimed_jobs(&self, count: usize) -> Vec<Job> {
+    /// At most `count` jobs for targeted runs, each of which lets an access see a value that another thread writes and soon overwrites.
+    /// They find bugs early where the search cannot finish.
+    pub fn targeted_jobs(&self, count: usize) -> Vec<DporJob> {
         let aims = self.aims[self.aimed_runs..].iter().take(count);
-        aims.map(|(_, aim)| self.job_with(*aim)).collect()
+        aims.map(|(_, aim)| self.targeted_job(*aim)).collect()
     }
 
     /// A job for a targeted run in which an access directly follows another thread's write, as `aim` says. It is no part of the
     /// enumeration.
-    pub fn job_with(&self, aim: Aim) -> Job {
-        Job {
+    pub fn targeted_job(&self, aim: WriteThenAccessGoal) -> DporJob {
+        DporJob {
             number: 0,
-            branch: Branch::default(),
+            branch: SearchBranch::default(),
             aim: Some(aim),
             seeks_aims: false,
             bounds: self.bounds,
@@ -177,7 +192,7 @@ impl Explorer {
         }
     }
 
-    fn add_aims(&mut self, aims: &[(bool, Aim)]) {
+    fn queue_targeted_runs(&mut self, aims: &[(bool, WriteThenAccessGoal)]) {
         for new in aims {
             if !self
                 .aims
@@ -190,18 +205,18 @@ impl Explorer {
         self.aims[self.aimed_runs..].sort_by_key(|(is_load, _)| *is_load);
     }
 
-    fn split(&mut self) {
-        let is_due = |shard: &mut Shard| self.frontier.len() >= BRANCHES_PER_SHARD * shard.count as usize;
+    fn split_frontier_among_shards(&mut self) {
+        let is_due = |shard: &mut Shard| self.frontier.len() >= MIN_SPLIT_BRANCHES_PER_SHARD * shard.count as usize;
         if let Some(shard) = self.shard.take_if(is_due) {
             let mut owners = (0..shard.count).cycle();
             self.frontier.retain(|_| owners.next() == Some(shard.index));
-            self.estimator = Estimator::new(self.seed);
+            self.estimator = ExecutionCountEstimator::new(self.seed);
             self.counts.executions *= u64::from(shard.index == 0);
         }
     }
 
     /// Updates the search with the result of a job: counts the run, and adds the new branches to the frontier.
-    pub fn apply(&mut self, job: &Job, expansion: &Expansion) {
+    pub fn apply_job_result(&mut self, job: &DporJob, expansion: &DporJobResult) {
         self.counts.failed += u64::from(expansion.has_failed);
         if job.aim.is_some() {
             return self.aimed_runs += 1;
@@ -214,27 +229,31 @@ impl Explorer {
             }
         }
         // The run took a part of a standard library for ordinary events, so it is made again.
-        if expansion.roles.iter().any(|(_, role)| *role != Role::Plain) {
+        if expansion
+            .roles
+            .iter()
+            .any(|(_, role)| *role != DporCallStackTreatment::Plain)
+        {
             return;
         }
         let Some(branch) = self.frontier.remove(job.number) else {
             return;
         };
         match &expansion.status {
-            Status::Reclassified(roles) => return self.restart(roles),
-            Status::Obstacle(obstacle) => return self.give_up(*obstacle),
-            Status::Diverged => {
+            DporRunStatus::Reclassified(roles) => return self.restart_with_call_stack_roles(roles),
+            DporRunStatus::Obstacle(obstacle) => return self.abandon_search(*obstacle),
+            DporRunStatus::Diverged => {
                 let fewest = self.counts.lost_preemptions.unwrap_or(u32::MAX).min(branch.preemptions);
                 (self.counts.diverged, self.counts.lost_preemptions) = (self.counts.diverged + 1, Some(fewest));
             }
-            Status::Executed => self.counts.executions += 1,
-            Status::Auxiliary => {}
+            DporRunStatus::Executed => self.counts.executions += 1,
+            DporRunStatus::Auxiliary => {}
         }
         self.counts.reached.long_timeout |= expansion.reached.long_timeout;
         self.counts.reached.stale_rounds |= expansion.reached.stale_rounds;
-        self.learn(expansion);
+        self.learn_retries_and_loop_probes(expansion);
         if job.seeks_aims {
-            self.add_aims(&expansion.aims);
+            self.queue_targeted_runs(&expansion.aims);
         }
         let retried = &self.knowledge.retried;
         let children = expansion
@@ -242,10 +261,11 @@ impl Explorer {
             .iter()
             .filter(|child| child.spurious_at.is_none_or(|key| !retried.contains(&key)));
         let children: Vec<u64> = children.map(|child| self.frontier.push(child.clone())).collect();
-        self.estimator.expanded(job.number, expansion.is_execution(), &children);
+        self.estimator
+            .on_branch_expanded(job.number, expansion.is_new_execution(), &children);
     }
 
-    fn learn(&mut self, expansion: &Expansion) {
+    fn learn_retries_and_loop_probes(&mut self, expansion: &DporJobResult) {
         for key in &expansion.retried {
             if !self.knowledge.retried.contains(key) {
                 Arc::make_mut(&mut self.knowledge).retried.insert(*key);
@@ -262,9 +282,9 @@ impl Explorer {
         }
     }
 
-    /// Restarts the search with new roles for these call stacks. If the frontier was already split, the other shards do not know the new
-    /// roles, so this shard searches alone.
-    fn restart(&mut self, roles: &[(u32, Role)]) {
+    /// Restarts the search with new roles for these call stack hashes. A role says how the search treats an operation, for example as a
+    /// spin wait. If the frontier was already split, the other shards do not know the new roles, so this shard searches alone.
+    fn restart_with_call_stack_roles(&mut self, roles: &[(u32, DporCallStackTreatment)]) {
         let known = &mut Arc::make_mut(&mut self.knowledge).roles;
         if roles
             .iter()
@@ -272,19 +292,19 @@ impl Explorer {
             .count()
             == 0
         {
-            return self.give_up(Obstacle::Loop);
+            return self.abandon_search(Obstacle::Loop);
         }
         self.frontier.retain(|_| false);
-        self.frontier.push(Branch::default());
-        self.estimator = Estimator::new(self.seed);
-        self.counts = Counts {
+        self.frontier.push(SearchBranch::default());
+        self.estimator = ExecutionCountEstimator::new(self.seed);
+        self.counts = DporSearchCounters {
             runs: self.counts.runs,
             failed: self.counts.failed,
-            ..Counts::default()
+            ..DporSearchCounters::default()
         };
     }
 
-    fn give_up(&mut self, obstacle: Obstacle) {
+    fn abandon_search(&mut self, obstacle: Obstacle) {
         self.counts.obstacle = Some(obstacle);
         self.frontier.retain(|_| false);
     }
@@ -296,18 +316,18 @@ impl Explorer {
         let executions = if is_repeated { 0 } else { counts.executions };
         let fewest_left = self
             .frontier
-            .fewest_preemptions()
+            .min_remaining_preemptions()
             .into_iter()
             .chain(counts.lost_preemptions)
             .min();
         Progress {
             executions,
             runs: counts.runs,
-            aimed_runs: self.aimed_runs as u64,
+            targeted_runs: self.aimed_runs as u64,
             estimate: if left == 0 {
                 executions
             } else {
-                self.estimator.total().max(executions + left)
+                self.estimator.estimated_executions().max(executions + left)
             },
             is_finished: left == 0,
             preemptions: fewest_left
@@ -316,12 +336,12 @@ impl Explorer {
             diverged: counts.diverged,
             failed: counts.failed,
             obstacle: counts.obstacle,
-            reached: counts.reached,
+            limits_reached: counts.reached,
             spin_loops: self
                 .knowledge
                 .roles
                 .values()
-                .filter(|role| **role == Role::Spin)
+                .filter(|role| **role == DporCallStackTreatment::Spin)
                 .count() as u32,
         }
     }

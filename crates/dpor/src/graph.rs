@@ -1,17 +1,20 @@
 //! Execution graphs: events with program order, reads-from and modification order.
 
 use deadheat_model::MemoryOrder;
-use deadheat_model::execution::{ChoiceKind, CountChange, Effect, Operation, Repeat, Timing};
+use deadheat_model::execution::{
+    EventExecutionTiming, NondeterministicChoiceKind, RefCountChange, RepeatedLoopRead, SyncAccessKind,
+    SyncPrimitiveEffect,
+};
 use serde::{Deserialize, Serialize};
 
 /// The index of a node. Nodes stand in the order in which the search added them, which respects program order.
-pub type Id = u32;
+pub type GraphNodeId = u32;
 
 /// What follows the read part of an access: nothing, a write, or a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
+pub enum ReadOutcome {
     Reads,
-    /// A write part follows.
+    /// The read is followed by a write, as in a successful read-modify-write.
     Writes,
     /// Only a run can show whether a write part follows.
     Unknown,
@@ -20,22 +23,22 @@ pub enum Outcome {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Read {
+pub struct ReadNode {
     pub location: u32,
-    pub operation: Operation,
+    pub operation: SyncAccessKind,
     /// The memory ordering of the access if it writes (index 0), and if it does not (index 1).
     pub orders: [MemoryOrder; 2],
     pub is_strict: bool,
     /// The write that this read reads from, or `None` for the initial value.
-    pub source: Option<Id>,
-    pub outcome: Outcome,
+    pub source: Option<GraphNodeId>,
+    pub outcome: ReadOutcome,
     pub found: Option<u64>,
-    /// Set if the read repeats one from the last iteration of a loop that changed nothing. Here `previous` is a node's [`Id`].
-    pub repeat: Option<Repeat>,
+    /// Set if the read repeats one from the last iteration of a loop that changed nothing. Here `previous` is a node's [`GraphNodeId`].
+    pub repeat: Option<RepeatedLoopRead>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Write {
+pub struct WriteNode {
     pub location: u32,
     pub order: MemoryOrder,
     pub is_strict: bool,
@@ -47,60 +50,66 @@ pub struct Write {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Kind {
-    Read(Read),
-    Write(Write),
+pub enum GraphNodeKind {
+    Read(ReadNode),
+    Write(WriteNode),
     Fence(MemoryOrder),
     Create(u32),
-    After(Vec<Id>),
-    Choice { kind: ChoiceKind, taken: u8, count: u8 },
-    Count(u32, CountChange),
+    After(Vec<GraphNodeId>),
+    Choice {
+        kind: NondeterministicChoiceKind,
+        taken: u8,
+        count: u8,
+    },
+    Count(u32, RefCountChange),
     Local,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Node {
+pub struct ExecutionGraphNode {
     pub thread: u32,
     pub key: u32,
-    pub timing: Timing,
-    /// The search departed from the default here, so every execution below this graph contains the node.
+    pub timing: EventExecutionTiming,
+    /// The search chose a non-default alternative at this node, so every execution derived from this graph contains the node.
     pub is_fixed: bool,
-    pub kind: Kind,
+    pub kind: GraphNodeKind,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Graph {
-    pub nodes: Vec<Node>,
+pub struct ExecutionGraph {
+    pub nodes: Vec<ExecutionGraphNode>,
     /// The initial value of each location.
     pub initial: Vec<Option<u64>>,
 }
 
-impl Read {
-    pub fn order(&self) -> MemoryOrder {
+impl ReadNode {
+    pub fn effective_memory_order(&self) -> MemoryOrder {
         match self.outcome {
-            Outcome::Writes => self.orders[0],
-            Outcome::Reads => self.orders[1],
-            Outcome::Unknown => self.orders[0].min(self.orders[1]),
-            Outcome::Blocked => MemoryOrder::Relaxed,
+            ReadOutcome::Writes => self.orders[0],
+            ReadOutcome::Reads => self.orders[1],
+            ReadOutcome::Unknown => self.orders[0].min(self.orders[1]),
+            ReadOutcome::Blocked => MemoryOrder::Relaxed,
         }
     }
 
     /// A copy of this read that reads from `source` and finds the value `found`, if known. The outcome is predicted from that value.
-    pub fn reading(&self, source: Option<Id>, found: Option<u64>) -> Read {
+    pub fn with_source(&self, source: Option<GraphNodeId>, found: Option<u64>) -> ReadNode {
         let is_same = found.zip(self.found).map(|(new, old)| new == old);
         let outcome = match (self.operation, found) {
-            (Operation::Load | Operation::Store, _) => Outcome::Reads,
-            (Operation::Update, _) => Outcome::Writes,
-            (Operation::Exchange, _) if is_same == Some(true) => self.outcome,
-            (Operation::Exchange, _) if is_same == Some(false) && self.outcome == Outcome::Writes => Outcome::Reads,
-            (Operation::Primitive(primitive), Some(state)) => match primitive.effect(state) {
-                Effect::Blocks => Outcome::Blocked,
-                Effect::Reads => Outcome::Reads,
-                Effect::Writes(_) => Outcome::Writes,
+            (SyncAccessKind::Load | SyncAccessKind::Store, _) => ReadOutcome::Reads,
+            (SyncAccessKind::Update, _) => ReadOutcome::Writes,
+            (SyncAccessKind::Exchange, _) if is_same == Some(true) => self.outcome,
+            (SyncAccessKind::Exchange, _) if is_same == Some(false) && self.outcome == ReadOutcome::Writes => {
+                ReadOutcome::Reads
+            }
+            (SyncAccessKind::Primitive(primitive), Some(state)) => match primitive.effect_in_state(state) {
+                SyncPrimitiveEffect::Blocks => ReadOutcome::Blocked,
+                SyncPrimitiveEffect::Reads => ReadOutcome::Reads,
+                SyncPrimitiveEffect::Writes(_) => ReadOutcome::Writes,
             },
-            _ => Outcome::Unknown,
+            _ => ReadOutcome::Unknown,
         };
-        Read {
+        ReadNode {
             source,
             outcome,
             found,
@@ -109,10 +118,10 @@ impl Read {
     }
 
     /// The value that the write part of this access stores, if it can be derived from the value that was read.
-    fn written(&self) -> Option<u64> {
+    fn predicted_written_value(&self) -> Option<u64> {
         match self.operation {
-            Operation::Primitive(primitive) => match primitive.effect(self.found?) {
-                Effect::Writes(value) => Some(value),
+            SyncAccessKind::Primitive(primitive) => match primitive.effect_in_state(self.found?) {
+                SyncPrimitiveEffect::Writes(value) => Some(value),
                 _ => None,
             },
             _ => None,
@@ -120,135 +129,145 @@ impl Read {
     }
 }
 
-impl Node {
-    pub fn read(&self) -> Option<&Read> {
+impl ExecutionGraphNode {
+    pub fn as_read(&self) -> Option<&ReadNode> {
         match &self.kind {
-            Kind::Read(read) => Some(read),
+            GraphNodeKind::Read(read) => Some(read),
             _ => None,
         }
     }
 
-    pub fn write(&self) -> Option<&Write> {
+    pub fn as_write(&self) -> Option<&WriteNode> {
         match &self.kind {
-            Kind::Write(write) => Some(write),
+            GraphNodeKind::Write(write) => Some(write),
             _ => None,
         }
     }
 
     /// Whether a run logs a separate event for this node. The two parts of a read-modify-write are one event.
-    pub fn is_event(&self) -> bool {
+    pub fn has_own_log_event(&self) -> bool {
         match &self.kind {
-            Kind::Read(read) => read.outcome != Outcome::Blocked,
-            Kind::Write(write) => !write.is_update,
+            GraphNodeKind::Read(read) => read.outcome != ReadOutcome::Blocked,
+            GraphNodeKind::Write(write) => !write.is_update,
             _ => true,
         }
     }
 
-    pub fn order(&self) -> MemoryOrder {
+    pub fn memory_order(&self) -> MemoryOrder {
         match &self.kind {
-            Kind::Read(read) => read.order(),
-            Kind::Write(write) => write.order,
-            Kind::Fence(order) => *order,
+            GraphNodeKind::Read(read) => read.effective_memory_order(),
+            GraphNodeKind::Write(write) => write.order,
+            GraphNodeKind::Fence(order) => *order,
             _ => MemoryOrder::Relaxed,
         }
     }
 }
 
-impl std::ops::Index<Id> for Graph {
-    type Output = Node;
+impl std::ops::Index<GraphNodeId> for ExecutionGraph {
+    type Output = ExecutionGraphNode;
 
-    fn index(&self, id: Id) -> &Node {
+    fn index(&self, id: GraphNodeId) -> &ExecutionGraphNode {
         &self.nodes[id as usize]
     }
 }
 
-impl std::ops::IndexMut<Id> for Graph {
-    fn index_mut(&mut self, id: Id) -> &mut Node {
+impl std::ops::IndexMut<GraphNodeId> for ExecutionGraph {
+    fn index_mut(&mut self, id: GraphNodeId) -> &mut ExecutionGraphNode {
         &mut self.nodes[id as usize]
     }
 }
 
-impl Graph {
-    pub fn ids(&self) -> std::ops::Range<Id> {
-        0..self.nodes.len() as Id
+impl ExecutionGraph {
+    pub fn node_ids(&self) -> std::ops::Range<GraphNodeId> {
+        0..self.nodes.len() as GraphNodeId
     }
 
     /// The rank of a write in the modification order of its location; 0 for the initial value.
-    pub fn rank(&self, write: Option<Id>) -> u32 {
-        write.and_then(|id| self[id].write()).map_or(0, |write| write.rank)
+    pub fn modification_order_rank(&self, write: Option<GraphNodeId>) -> u32 {
+        write.and_then(|id| self[id].as_write()).map_or(0, |write| write.rank)
     }
 
-    pub fn value(&self, location: u32, write: Option<Id>) -> Option<u64> {
+    pub fn written_or_initial_value(&self, location: u32, write: Option<GraphNodeId>) -> Option<u64> {
         match write {
-            Some(id) => self[id].write()?.value,
+            Some(id) => self[id].as_write()?.value,
             None => self.initial[location as usize],
         }
     }
 
     /// The location of an access, and a number that orders it by coherence: a read comes right after its source.
-    pub fn place(&self, id: Id) -> Option<(u32, u32)> {
+    pub fn location_and_coherence_rank(&self, id: GraphNodeId) -> Option<(u32, u32)> {
         match &self[id].kind {
-            Kind::Read(read) if read.outcome != Outcome::Blocked => Some((read.location, self.rank(read.source) + 1)),
-            Kind::Write(write) => Some((write.location, write.rank)),
+            GraphNodeKind::Read(read) if read.outcome != ReadOutcome::Blocked => {
+                Some((read.location, self.modification_order_rank(read.source) + 1))
+            }
+            GraphNodeKind::Write(write) => Some((write.location, write.rank)),
             _ => None,
         }
     }
 
     /// Moves a write in modification order, to directly after the write with this rank.
-    pub fn move_write(&mut self, id: Id, after: u32) {
-        let location = self[id].write().map(|write| write.location);
+    pub fn move_write_after_rank(&mut self, id: GraphNodeId, after: u32) {
+        let location = self[id].as_write().map(|write| write.location);
         for (at, node) in (0..).zip(&mut self.nodes) {
             match &mut node.kind {
-                Kind::Write(write) if at == id => write.rank = after + 2,
-                Kind::Write(write) if Some(write.location) == location && write.rank > after => write.rank += 2,
+                GraphNodeKind::Write(write) if at == id => write.rank = after + 2,
+                GraphNodeKind::Write(write) if Some(write.location) == location && write.rank > after => {
+                    write.rank += 2
+                }
                 _ => {}
             }
         }
     }
 
     /// Appends the write part of the read-modify-write whose read part is `id`, and returns the new node's id.
-    pub fn complete(&mut self, id: Id) -> Id {
-        let Kind::Read(read) = &mut self[id].kind else {
+    pub fn append_rmw_write(&mut self, id: GraphNodeId) -> GraphNodeId {
+        let GraphNodeKind::Read(read) = &mut self[id].kind else {
             return id;
         };
-        read.outcome = Outcome::Writes;
-        let (read, new) = (*read, self.nodes.len() as Id);
-        let write = Write {
+        read.outcome = ReadOutcome::Writes;
+        let (read, new) = (*read, self.nodes.len() as GraphNodeId);
+        let write = WriteNode {
             location: read.location,
             order: read.orders[0],
             is_strict: read.is_strict,
             is_update: true,
-            value: read.written(),
+            value: read.predicted_written_value(),
             rank: 0,
         };
-        self.nodes.push(Node {
-            kind: Kind::Write(write),
+        self.nodes.push(ExecutionGraphNode {
+            kind: GraphNodeKind::Write(write),
             is_fixed: false,
             ..self[id].clone()
         });
-        self.move_write(new, self.rank(read.source));
+        self.move_write_after_rank(new, self.modification_order_rank(read.source));
         new
     }
 
-    /// The reads that may write, and whose write part is missing.
-    pub fn incomplete(&self) -> Vec<Id> {
+    /// The read nodes of read-modify-writes that write or may write, and whose write node is not yet in the graph.
+    pub fn reads_missing_rmw_write(&self) -> Vec<GraphNodeId> {
         let mut last = Vec::with_capacity(8);
         for (id, node) in (0..).zip(&self.nodes) {
             if node.thread as usize >= last.len() {
-                last.resize(node.thread as usize + 1, Id::MAX);
+                last.resize(node.thread as usize + 1, GraphNodeId::MAX);
             }
             last[node.thread as usize] = id;
         }
-        let is_open = |read: &Read| matches!(read.outcome, Outcome::Writes | Outcome::Unknown);
-        last.retain(|id| self.nodes.get(*id as usize).and_then(Node::read).is_some_and(is_open));
+        let is_open = |read: &ReadNode| matches!(read.outcome, ReadOutcome::Writes | ReadOutcome::Unknown);
+        last.retain(|id| {
+            self.nodes
+                .get(*id as usize)
+                .and_then(ExecutionGraphNode::as_read)
+                .is_some_and(is_open)
+        });
         last
     }
 
-    /// Whether the write after the source of this read belongs to a read-modify-write. The read can then have no write part.
-    pub fn has_rival(&self, id: Id) -> bool {
-        let Some(read) = self[id].read() else { return false };
-        let rank = self.rank(read.source);
-        let writes = self.nodes.iter().filter_map(Node::write);
+    /// Whether another read-modify-write already directly follows the write that read `id` reads from. By atomicity, this read then cannot
+    /// be part of a successful read-modify-write.
+    pub fn has_conflicting_rmw(&self, id: GraphNodeId) -> bool {
+        let Some(read) = self[id].as_read() else { return false };
+        let rank = self.modification_order_rank(read.source);
+        let writes = self.nodes.iter().filter_map(ExecutionGraphNode::as_write);
         let later = writes.filter(|write| write.location == read.location && write.rank > rank);
         later
             .min_by_key(|write| write.rank)
@@ -256,30 +275,36 @@ impl Graph {
     }
 
     /// The graph of the nodes up to and including this one.
-    pub fn until(&self, last: Id) -> Graph {
+    pub fn truncated_after(&self, last: GraphNodeId) -> ExecutionGraph {
         // There is room for the write part of a read.
         let mut nodes = Vec::with_capacity(last as usize + 2);
         nodes.extend_from_slice(&self.nodes[..=last as usize]);
-        Graph {
+        ExecutionGraph {
             nodes,
             initial: self.initial.clone(),
         }
     }
 
     /// The graph of the nodes that are `kept`, and the new id of each node. None if a kept node refers to a deleted one.
-    pub fn restrict(mut self, kept: impl Fn(Id) -> bool) -> Option<(Graph, Vec<Option<Id>>)> {
+    pub fn into_subgraph(
+        mut self,
+        kept: impl Fn(GraphNodeId) -> bool,
+    ) -> Option<(ExecutionGraph, Vec<Option<GraphNodeId>>)> {
         let mut next = 0..;
-        let ids: Vec<Option<Id>> = self.ids().map(|id| kept(id).then(|| next.next()).flatten()).collect();
+        let ids: Vec<Option<GraphNodeId>> = self
+            .node_ids()
+            .map(|id| kept(id).then(|| next.next()).flatten())
+            .collect();
         let mut is_kept = ids.iter();
         self.nodes.retain(|_| is_kept.next().is_some_and(Option::is_some));
-        let rename = |id: &mut Id| (*ids.get(*id as usize)?).map(|new| *id = new);
+        let rename = |id: &mut GraphNodeId| (*ids.get(*id as usize)?).map(|new| *id = new);
         for node in &mut self.nodes {
             match &mut node.kind {
-                Kind::Read(read) => {
+                GraphNodeKind::Read(read) => {
                     let previous = read.repeat.as_mut().map(|repeat| &mut repeat.previous);
                     read.source.iter_mut().chain(previous).try_for_each(rename)?;
                 }
-                Kind::After(others) => others.iter_mut().try_for_each(rename)?,
+                GraphNodeKind::After(others) => others.iter_mut().try_for_each(rename)?,
                 _ => {}
             }
         }

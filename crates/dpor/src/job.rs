@@ -1,58 +1,63 @@
 //! One run of the exhaustive search: its script, and the analysis of its log. Jobs are independent, so any thread can do that work.
 
-use crate::consistency::is_consistent;
-use crate::frontier::Branch;
-use crate::graph::{Graph, Id, Kind};
-use crate::index::Index;
-use crate::merge::{Matching, Merged, merge};
-use crate::revisit::Branches;
+use crate::consistency::is_allowed_by_memory_model;
+use crate::frontier::SearchBranch;
+use crate::graph::{ExecutionGraph, GraphNodeId, GraphNodeKind};
+use crate::index::ExecutionGraphIndex;
+use crate::merge::{GraphMergedWithLog, GraphToLogMapping, extend_graph_with_log};
+use crate::revisit::BranchCollector;
 use crate::{aims, loops, preemptions, script};
 use deadheat_model::cost::Cost;
-use deadheat_model::execution::{Aim, ChoiceKind, Cut, Log, Obstacle, Operation, Role, Script};
+use deadheat_model::execution::{
+    DporCallStackTreatment, DporRunScript, Log, LogTruncationReason, NondeterministicChoiceKind, Obstacle,
+    SyncAccessKind, WriteThenAccessGoal,
+};
 use deadheat_model::weak::MemoryModel;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// For cost accounting: building the execution graph of a run counts as this many passes over its log.
-const PASSES_PER_RUN: u64 = 64;
-const VISITS_PER_COST: u64 = 40;
+const LOG_PASSES_CHARGED_PER_RUN: u64 = 64;
+const NODE_VISITS_PER_COST_UNIT: u64 = 40;
 
 /// The bounds that decide which executions the exhaustive search enumerates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bounds {
+pub struct EnumerationBounds {
     /// The memory model.
     pub model: MemoryModel,
     /// The maximum number of spurious wake-ups, spurious failures and early timeouts in one execution.
     pub spurious: u32,
 }
 
-/// The fixed bounds that have left out executions.
+/// Which of the exhaustive search's built-in limits have caused executions to be left out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reached {
+pub struct SearchLimitsReached {
     /// A timeout was too long to expire while other threads could run.
     pub long_timeout: bool,
     /// A loop that is not a known spin wait could have read a stale value in more iterations than the search allows.
     pub stale_rounds: bool,
 }
 
-/// What runs have shown about the program's code.
+/// What the runs of the exhaustive search have shown about the program's code: how to treat each call stack, which spurious events only
+/// cause a retry, and which loops were tested for termination.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Knowledge {
-    pub roles: BTreeMap<u32, Role>,
+pub(crate) struct LearnedCodeProperties {
+    pub roles: BTreeMap<u32, DporCallStackTreatment>,
     /// The keys (call stack hashes) of spurious events after which the thread only tries again, as found by [`loops::retried`].
     pub retried: BTreeSet<u32>,
     /// The loops that [`loops::probe`] has chosen for a test of whether they end by themselves, as their key and iteration count.
     pub probed: BTreeSet<(u32, u32)>,
 }
 
-/// What a search has learned that holds for other inputs of the same program.
+/// What an exhaustive search has learned about the program's code (such as which loops are spin waits), for reuse in searches with other
+/// inputs.
 #[derive(Clone, Debug, Default)]
-pub struct Lessons(pub(crate) Arc<Knowledge>);
+pub struct ReusableDporKnowledge(pub(crate) Arc<LearnedCodeProperties>);
 
-impl Lessons {
+impl ReusableDporKnowledge {
     /// Adds what a later search has learned about the program.
-    pub fn add(&mut self, later: &Lessons) {
+    pub fn merge_from(&mut self, later: &ReusableDporKnowledge) {
         let own = Arc::make_mut(&mut self.0);
         own.roles.extend(&later.0.roles);
         own.retried.extend(&later.0.retried);
@@ -61,18 +66,18 @@ impl Lessons {
 
 /// One run of the exhaustive search. It gives the script that the run follows, and derives the next branches from the run's log.
 #[derive(Clone, Debug, Serialize)]
-pub struct Job {
+pub struct DporJob {
     pub(crate) number: u64,
-    pub(crate) branch: Branch,
+    pub(crate) branch: SearchBranch,
     /// Set for a targeted run that lets an access see an intermediate value. The branch is then empty, and no part of the enumeration.
-    pub(crate) aim: Option<Aim>,
+    pub(crate) aim: Option<WriteThenAccessGoal>,
     pub(crate) seeks_aims: bool,
-    pub(crate) bounds: Bounds,
-    pub(crate) knowledge: Arc<Knowledge>,
+    pub(crate) bounds: EnumerationBounds,
+    pub(crate) knowledge: Arc<LearnedCodeProperties>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Status {
+pub(crate) enum DporRunStatus {
     /// The run was a new execution.
     Executed,
     /// The run was no new execution. It only showed that a compare-exchange writes, tested whether a loop ends, or repeated an execution to
@@ -81,48 +86,50 @@ pub(crate) enum Status {
     #[default]
     Diverged,
     /// The call stacks with these keys have other roles than the run assumed, so the search must start again.
-    Reclassified(Vec<(u32, Role)>),
+    Reclassified(Vec<(u32, DporCallStackTreatment)>),
     Obstacle(Obstacle),
 }
 
-/// The result of a job.
+/// The result of one run of the exhaustive search: whether it was a new execution, and the new branches to explore.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Expansion {
-    /// The roles of the call stacks (by key) that the run's script did not know. The caller fills them in.
-    pub roles: Vec<(u32, Role)>,
+pub struct DporJobResult {
+    /// For each call stack hash that the run's script did not know, how the search must treat its operations (its role). The caller fills
+    /// these in.
+    pub roles: Vec<(u32, DporCallStackTreatment)>,
     /// The run failed, or had a race. The caller sets it.
     pub has_failed: bool,
     /// The cost of analysing the run's log.
     pub cost: Cost,
-    pub(crate) status: Status,
-    pub(crate) branches: Vec<Branch>,
+    pub(crate) status: DporRunStatus,
+    pub(crate) branches: Vec<SearchBranch>,
     pub(crate) retried: Vec<u32>,
-    pub(crate) reached: Reached,
-    pub(crate) aims: Vec<(bool, Aim)>,
-    pub(crate) probe: Option<((u32, u32), Branch)>,
+    pub(crate) reached: SearchLimitsReached,
+    pub(crate) aims: Vec<(bool, WriteThenAccessGoal)>,
+    pub(crate) probe: Option<((u32, u32), SearchBranch)>,
 }
 
-impl Expansion {
-    /// Whether the run was an execution that the search had not made.
-    pub fn is_execution(&self) -> bool {
-        self.status == Status::Executed
+impl DporJobResult {
+    /// Whether the run was a new execution, one that the search had not made before.
+    pub fn is_new_execution(&self) -> bool {
+        self.status == DporRunStatus::Executed
     }
 }
 
-impl Job {
-    /// The script that this job's run must follow.
-    pub fn script(&self) -> Script {
-        let graph = self.branch.graph();
+impl DporJob {
+    /// The script (the schedule, and the choice of store for each read) that this job's run must follow.
+    pub fn build_run_script(&self) -> DporRunScript {
+        let graph = self.branch.decode_graph();
         // A read that may write must come after the other reads of its source.
         let mut completed = graph.clone();
         graph
-            .incomplete()
+            .reads_missing_rmw_write()
             .into_iter()
-            .for_each(|read| _ = completed.complete(read));
-        let is_possible =
-            completed.nodes.len() > graph.nodes.len() && is_consistent(&completed, self.bounds.model, &mut 0);
-        Script {
-            steps: script::steps(if is_possible { &completed } else { &graph }, self.bounds.model).unwrap_or_default(),
+            .for_each(|read| _ = completed.append_rmw_write(read));
+        let is_possible = completed.nodes.len() > graph.nodes.len()
+            && is_allowed_by_memory_model(&completed, self.bounds.model, &mut 0);
+        DporRunScript {
+            steps: script::schedule_steps_for_graph(if is_possible { &completed } else { &graph }, self.bounds.model)
+                .unwrap_or_default(),
             roles: self.knowledge.roles.iter().map(|(key, role)| (*key, *role)).collect(),
             is_probe: self.branch.is_probe,
             aim: self.aim,
@@ -131,110 +138,120 @@ impl Job {
     }
 
     /// Analyses the log of this job's run, and returns its status and the new branches of the search.
-    pub fn expand(&self, log: &Log) -> Expansion {
-        let mut expansion = Expansion::default();
+    pub fn analyse_run_log(&self, log: &Log) -> DporJobResult {
+        let mut expansion = DporJobResult::default();
         if self.seeks_aims {
-            expansion.aims = aims::of(log);
+            expansion.aims = aims::propose_targeted_runs(log);
         }
-        let mut branches = Branches {
+        let mut branches = BranchCollector {
             bounds: self.bounds,
             retried: &self.knowledge.retried,
             found: Vec::new(),
-            limits_stale_rounds: false,
+            hit_stale_iteration_limit: false,
             work: 0,
-            begin: self.branch.rest.unwrap_or_default(),
-            end: None,
+            resume_at: self.branch.rest.unwrap_or_default(),
+            first_deferred: None,
             cursor: None,
         };
         expansion.status = match &log.cut {
-            _ if self.aim.is_some() => Status::Auxiliary,
-            Some(Cut::Spins(keys)) => Status::Reclassified(keys.iter().map(|key| (*key, Role::Spin)).collect()),
-            Some(Cut::Obstacle(obstacle)) => Status::Obstacle(*obstacle),
-            _ if self.branch.is_probe => Status::Auxiliary,
-            _ => self.take_in(log, &mut branches, &mut expansion),
+            _ if self.aim.is_some() => DporRunStatus::Auxiliary,
+            Some(LogTruncationReason::Spins(keys)) => {
+                DporRunStatus::Reclassified(keys.iter().map(|key| (*key, DporCallStackTreatment::Spin)).collect())
+            }
+            Some(LogTruncationReason::Obstacle(obstacle)) => DporRunStatus::Obstacle(*obstacle),
+            _ if self.branch.is_probe => DporRunStatus::Auxiliary,
+            _ => self.merge_log_and_find_branches(log, &mut branches, &mut expansion),
         };
-        expansion.reached = Reached {
+        expansion.reached = SearchLimitsReached {
             long_timeout: log.has_long_timeout,
-            stale_rounds: branches.limits_stale_rounds,
+            stale_rounds: branches.hit_stale_iteration_limit,
         };
-        if matches!(expansion.status, Status::Executed | Status::Auxiliary) {
-            expansion.branches = branches.found.iter().map(|graph| self.child(graph)).collect();
-            expansion.branches.extend(branches.end.map(|rest| Branch {
-                rest: Some(rest),
-                depth: self.branch.depth + 1,
-                ..self.branch.clone()
-            }));
+        if matches!(expansion.status, DporRunStatus::Executed | DporRunStatus::Auxiliary) {
+            expansion.branches = branches.found.iter().map(|graph| self.child_branch(graph)).collect();
+            expansion
+                .branches
+                .extend(branches.first_deferred.map(|rest| SearchBranch {
+                    rest: Some(rest),
+                    depth: self.branch.depth + 1,
+                    ..self.branch.clone()
+                }));
         }
-        expansion.cost = (branches.work + PASSES_PER_RUN * log.events.len() as u64) / VISITS_PER_COST;
+        expansion.cost =
+            (branches.work + LOG_PASSES_CHARGED_PER_RUN * log.events.len() as u64) / NODE_VISITS_PER_COST_UNIT;
         expansion
     }
 
-    fn take_in(&self, log: &Log, branches: &mut Branches<'_>, expansion: &mut Expansion) -> Status {
-        let old = self.branch.graph();
-        let matching = Matching::of(&old, log);
-        for read in old.incomplete() {
+    fn merge_log_and_find_branches(
+        &self,
+        log: &Log,
+        branches: &mut BranchCollector<'_>,
+        expansion: &mut DporJobResult,
+    ) -> DporRunStatus {
+        let old = self.branch.decode_graph();
+        let matching = GraphToLogMapping::match_graph_to_log(&old, log);
+        for read in old.reads_missing_rmw_write() {
             if matching
-                .access(read, log)
+                .logged_access_of_node(read, log)
                 .is_some_and(|access| access.written.is_some())
             {
                 let mut completed = old.clone();
-                let write = completed.complete(read);
-                if !is_consistent(&completed, self.bounds.model, &mut branches.work) {
-                    branches.of_conflict(&completed, write);
-                    return Status::Auxiliary;
+                let write = completed.append_rmw_write(read);
+                if !is_allowed_by_memory_model(&completed, self.bounds.model, &mut branches.work) {
+                    branches.add_revisits_of_rmw_write(&completed, write);
+                    return DporRunStatus::Auxiliary;
                 }
             }
         }
-        let Some(merged) = merge(&old, log, &matching).filter(|_| log.cut.is_none()) else {
-            return Status::Diverged;
+        let Some(merged) = extend_graph_with_log(&old, log, &matching).filter(|_| log.cut.is_none()) else {
+            return DporRunStatus::Diverged;
         };
-        let index = Index::of(&merged.graph);
-        let observed = observed_counts(&index);
-        let shared = shared_dummies(&index).map(|key| (key, Role::Shared));
+        let index = ExecutionGraphIndex::from_graph(&merged.graph);
+        let observed = contended_refcount_stacks(&index);
+        let shared = stacks_of_rmws_mistaken_for_fences(&index).map(|key| (key, DporCallStackTreatment::Shared));
         let roles: Vec<_> = observed
             .into_iter()
-            .map(|key| (key, Role::Plain))
+            .map(|key| (key, DporCallStackTreatment::Plain))
             .chain(shared)
             .collect();
         if !roles.is_empty() {
-            return Status::Reclassified(roles);
+            return DporRunStatus::Reclassified(roles);
         }
-        if has_mixed_sizes(&index, &merged, log) {
-            return Status::Obstacle(Obstacle::MixedSizes);
+        if has_unordered_mixed_sizes(&index, &merged, log) {
+            return DporRunStatus::Obstacle(Obstacle::MixedSizes);
         }
         // A loop may count its rounds, which only several spurious events show.
         if self.bounds.spurious == 1 {
-            expansion.retried = loops::retried(&index);
+            expansion.retried = loops::retry_only_spurious_events(&index);
         }
-        let probe = loops::probe(&index, &self.knowledge.probed);
+        let probe = loops::find_loop_to_test_for_termination(&index, &self.knowledge.probed);
         expansion.probe = probe.map(|(name, graph)| {
             (
                 name,
-                Branch {
+                SearchBranch {
                     is_probe: true,
-                    ..Branch::of(&graph)
+                    ..SearchBranch::from_graph(&graph)
                 },
             )
         });
-        match branches.of_run(&index, old.ids().end) {
-            true if self.branch.rest.is_some() => Status::Auxiliary,
-            true => Status::Executed,
-            false => Status::Diverged,
+        match branches.add_alternatives_of_run(&index, old.node_ids().end) {
+            true if self.branch.rest.is_some() => DporRunStatus::Auxiliary,
+            true => DporRunStatus::Executed,
+            false => DporRunStatus::Diverged,
         }
     }
 
-    fn child(&self, graph: &Graph) -> Branch {
-        let is_spurious = |kind: &Kind| {
+    fn child_branch(&self, graph: &ExecutionGraph) -> SearchBranch {
+        let is_spurious = |kind: &GraphNodeKind| {
             matches!(
                 kind,
-                Kind::Choice {
-                    kind: ChoiceKind::Spurious,
+                GraphNodeKind::Choice {
+                    kind: NondeterministicChoiceKind::Spurious,
                     taken: 1,
                     ..
                 }
             )
         };
-        Branch {
+        SearchBranch {
             preemptions: preemptions::lower_bound(graph, self.bounds.model).max(self.branch.preemptions),
             depth: self.branch.depth + 1,
             spurious_at: graph
@@ -242,61 +259,71 @@ impl Job {
                 .last()
                 .filter(|node| is_spurious(&node.kind))
                 .map(|node| node.key),
-            ..Branch::of(graph)
+            ..SearchBranch::from_graph(graph)
         }
     }
 }
 
-fn is_before(index: &Index<'_>, earlier: Id, later: Id) -> bool {
-    index.contains(&index.prefix(index.previous[later as usize]), earlier)
+fn is_causally_before(index: &ExecutionGraphIndex<'_>, earlier: GraphNodeId, later: GraphNodeId) -> bool {
+    index.is_in_prefix(&index.causal_prefix(index.previous[later as usize]), earlier)
 }
 
 /// The keys (call stack hashes) of the changes to reference counts that another thread accesses concurrently, so that their order matters.
-fn observed_counts(index: &Index<'_>) -> BTreeSet<u32> {
+fn contended_refcount_stacks(index: &ExecutionGraphIndex<'_>) -> BTreeSet<u32> {
     let mut keys = BTreeSet::new();
     for (location, reads) in (0..).zip(index.reads.iter()) {
         let mut accesses = reads.iter().chain(&index.writes[location as usize]);
-        let are_ordered = |a: Id, b: Id| is_before(index, a, b) || is_before(index, b, a);
-        if accesses.any(|access| index.counts(location).any(|count| !are_ordered(count, *access))) {
-            keys.extend(index.counts(location).map(|count| index.graph[count].key));
+        let are_ordered =
+            |a: GraphNodeId, b: GraphNodeId| is_causally_before(index, a, b) || is_causally_before(index, b, a);
+        if accesses.any(|access| {
+            index
+                .refcount_changes_at(location)
+                .any(|count| !are_ordered(count, *access))
+        }) {
+            keys.extend(index.refcount_changes_at(location).map(|count| index.graph[count].key));
         }
     }
     keys
 }
 
-/// The keys of the updates that counted as fences, although their variables are loaded or are used by other threads.
-fn shared_dummies<'a>(index: &'a Index<'_>) -> impl Iterator<Item = u32> + 'a {
+/// The call stack hashes of the atomic updates that were treated as mere fences on a dummy variable, although that variable is loaded or is
+/// used by other threads.
+fn stacks_of_rmws_mistaken_for_fences<'a>(index: &'a ExecutionGraphIndex<'_>) -> impl Iterator<Item = u32> + 'a {
     let graph = index.graph;
-    let is_shared = move |fence: &Id| {
-        let update = index.previous[*fence as usize].and_then(|update| graph.place(update));
+    let is_shared = move |fence: &GraphNodeId| {
+        let update = index.previous[*fence as usize].and_then(|update| graph.location_and_coherence_rank(update));
         update.is_some_and(|(location, _)| {
             let mut accesses = index.reads[location as usize]
                 .iter()
                 .chain(&index.writes[location as usize]);
-            let is_load = |id: Id| graph[id].read().is_some_and(|read| read.operation == Operation::Load);
+            let is_load = |id: GraphNodeId| {
+                graph[id]
+                    .as_read()
+                    .is_some_and(|read| read.operation == SyncAccessKind::Load)
+            };
             accesses.any(|id| graph[*id].thread != graph[*fence].thread || is_load(*id))
         })
     };
     let fences = graph
-        .ids()
-        .filter(move |id| matches!(graph[*id].kind, Kind::Fence(_)) && graph[*id].key != 0);
+        .node_ids()
+        .filter(move |id| matches!(graph[*id].kind, GraphNodeKind::Fence(_)) && graph[*id].key != 0);
     fences.filter(is_shared).map(move |fence| graph[fence].key)
 }
 
 /// Whether an access overlaps a location of another size, and is not ordered after all uses of that location.
-fn has_mixed_sizes(index: &Index<'_>, merged: &Merged, log: &Log) -> bool {
+fn has_unordered_mixed_sizes(index: &ExecutionGraphIndex<'_>, merged: &GraphMergedWithLog, log: &Log) -> bool {
     log.overlaps.iter().any(|&(event, location)| {
         let Some(Some(id)) = merged.ids.get(event as usize) else {
             return true;
         };
-        let prefix = index.prefix(index.previous[*id as usize]);
+        let prefix = index.causal_prefix(index.previous[*id as usize]);
         let accesses = [&index.reads, &index.writes]
             .into_iter()
             .filter_map(|all| all.get(location as usize));
         accesses
             .flatten()
             .copied()
-            .chain(index.counts(location))
-            .any(|old| !index.contains(&prefix, old))
+            .chain(index.refcount_changes_at(location))
+            .any(|old| !index.is_in_prefix(&prefix, old))
     })
 }

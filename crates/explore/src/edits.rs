@@ -6,35 +6,36 @@
 
 mod sweep;
 
-pub use sweep::Sweep;
+pub use sweep::OptionTrialGenerator;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 
-/// A word, an argument or a text.
-pub type Bytes = Vec<u8>;
+/// A byte string: a dictionary word, a command-line argument or an input text.
+pub type InputByteString = Vec<u8>;
 
 /// The placeholder value that options are given. The solver later turns it into the number that a branch needs.
-const NUMBER: &[u8] = b"1";
+const PLACEHOLDER_OPTION_VALUE: &[u8] = b"1";
 /// The maximum number of tokens at the end of a text or an argument that are replaced.
-const MAX_TOKENS: usize = 4;
+const MAX_TRAILING_TOKENS_REPLACED: usize = 4;
 /// The maximum number of arguments at the end of a command line that are edited.
-const MAX_EDITED: usize = 3;
-/// A program with more words than this probably has short options that are characters, not strings.
-const MANY_WORDS: usize = 64;
+const MAX_TRAILING_ARGS_EDITED: usize = 3;
+/// In a program with more string constants than this, every single letter is also tried as an option, since its short options are probably
+/// characters, not strings.
+const WORD_COUNT_TO_TRY_SHORT_OPTIONS: usize = 64;
 
 /// The words in a program's string constants, in groups that are tried one after the other.
 #[derive(Clone, Debug, Default)]
-pub struct Dictionary(Vec<Rc<[Bytes]>>);
+pub struct ProgramWordDictionary(Vec<Rc<[InputByteString]>>);
 
-impl Dictionary {
+impl ProgramWordDictionary {
     /// Builds the dictionary from the strings of the program's own code, and those of its dependencies.
-    pub fn new(own: &[Bytes], dependencies: &[Bytes]) -> Dictionary {
+    pub fn new(own: &[InputByteString], dependencies: &[InputByteString]) -> ProgramWordDictionary {
         let mut seen = BTreeSet::new();
-        let mut group = |strings: &[Bytes]| -> Rc<[Bytes]> {
+        let mut group = |strings: &[InputByteString]| -> Rc<[InputByteString]> {
             let parts = strings.iter().flat_map(|string| string.split(|b| b",|".contains(b)));
-            let mut words: Vec<&[u8]> = parts.filter(|word| is_name(word)).collect();
+            let mut words: Vec<&[u8]> = parts.filter(|word| looks_like_option_or_keyword(word)).collect();
             words.sort_by_key(|word| (word[0] != b'-', word.iter().any(u8::is_ascii_uppercase)));
             words
                 .into_iter()
@@ -42,18 +43,20 @@ impl Dictionary {
                 .filter(|w| seen.insert(w.clone()))
                 .collect()
         };
-        let many = own.len() + dependencies.len() > MANY_WORDS;
+        let many = own.len() + dependencies.len() > WORD_COUNT_TO_TRY_SHORT_OPTIONS;
         let letters = (b'a'..=b'z').chain(b'A'..=b'Z').filter(|_| many);
-        let letters: Vec<Bytes> = letters.map(|letter| vec![b'-', letter]).collect();
-        Dictionary(vec![group(own), group(&letters), group(dependencies)])
+        let letters: Vec<InputByteString> = letters.map(|letter| vec![b'-', letter]).collect();
+        ProgramWordDictionary(vec![group(own), group(&letters), group(dependencies)])
     }
 
-    /// The results of `edit` for each word and each of two passes, group by group.
-    fn each<T, F>(&self, edit: F) -> impl Iterator<Item = T> + use<T, F>
+    /// Calls `edit` for every dictionary word and yields the results. Each group of words is gone through twice before the next group: for
+    /// the usual forms of a word, and then for the rare ones.
+    fn flat_map_words<T, F>(&self, edit: F) -> impl Iterator<Item = T> + use<T, F>
     where
-        F: Fn(&[u8], Pass) -> Vec<T>,
+        F: Fn(&[u8], WordFormRarity) -> Vec<T>,
     {
-        let passes = |group: Rc<[Bytes]>| [(group.clone(), Pass::Usual), (group, Pass::Rare)];
+        let passes =
+            |group: Rc<[InputByteString]>| [(group.clone(), WordFormRarity::Usual), (group, WordFormRarity::Rare)];
         let groups = self.0.clone().into_iter().flat_map(passes);
         let words = groups.flat_map(|(group, pass)| (0..group.len()).map(move |n| (group[n].clone(), pass)));
         words.flat_map(move |(word, pass)| edit(&word, pass))
@@ -62,13 +65,13 @@ impl Dictionary {
 
 /// A pass over the dictionary. All words of a group are tried in the usual forms before any is tried in the rare ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Pass {
+enum WordFormRarity {
     Usual,
     Rare,
 }
 
 /// Whether a string may be an option, a key or a keyword, unlike a path or a format.
-fn is_name(word: &[u8]) -> bool {
+fn looks_like_option_or_keyword(word: &[u8]) -> bool {
     let name = word.strip_suffix(b"=").or(word.strip_suffix(b":")).unwrap_or(word);
     let is_plain = |b: &u8| b.is_ascii_alphanumeric() || b"-_.+".contains(b);
     let is_source_file = [&b".rs"[..], b".c", b".cc", b".cpp", b".h"]
@@ -78,7 +81,7 @@ fn is_name(word: &[u8]) -> bool {
 }
 
 /// The last tokens of a text: what lies between separators, empty or not. The dashes of an option are no part of its token.
-fn tokens(text: &[u8]) -> Vec<Range<usize>> {
+fn trailing_token_ranges(text: &[u8]) -> Vec<Range<usize>> {
     let separates = |b: &u8| b.is_ascii_whitespace() || b.is_ascii_punctuation() && !b"-_".contains(b);
     let mut start = 0;
     let mut all = Vec::new();
@@ -87,27 +90,27 @@ fn tokens(text: &[u8]) -> Vec<Range<usize>> {
         all.push(start + dashes..start + token.len());
         start += token.len() + 1;
     }
-    all.split_off(all.len().saturating_sub(MAX_TOKENS))
+    all.split_off(all.len().saturating_sub(MAX_TRAILING_TOKENS_REPLACED))
 }
 
-/// The text with `word` in the place of each of its last tokens.
-fn replaced(text: &[u8], word: &[u8]) -> Vec<Bytes> {
+/// Variants of the text, in each of which one of its last few tokens is replaced by `word`.
+fn variants_with_token_replaced(text: &[u8], word: &[u8]) -> Vec<InputByteString> {
     let with = |token: Range<usize>| [&text[..token.start], word, &text[token.end..]].concat();
-    tokens(text).into_iter().rev().map(with).collect()
+    trailing_token_ranges(text).into_iter().rev().map(with).collect()
 }
 
 /// The word with a placeholder value: `word=1`, or `word1` if the word already ends in `=` or `:`.
-fn assigned(word: &[u8]) -> Bytes {
+fn with_placeholder_value(word: &[u8]) -> InputByteString {
     let separator: &[u8] = if word.ends_with(b"=") || word.ends_with(b":") {
         b""
     } else {
         b"="
     };
-    [word, separator, NUMBER].concat()
+    [word, separator, PLACEHOLDER_OPTION_VALUE].concat()
 }
 
 /// The word as a command-line option: with one dash if it is a single letter, otherwise two, unless it already begins with a dash.
-fn option(word: &[u8]) -> Bytes {
+fn with_option_dashes(word: &[u8]) -> InputByteString {
     let dashes: &[u8] = match word {
         [b'-', ..] => b"",
         [_] => b"-",
@@ -117,25 +120,37 @@ fn option(word: &[u8]) -> Bytes {
 }
 
 /// The lists of arguments that are tried for a word in this pass, such as an option with or without a value.
-fn forms(word: &[u8], pass: Pass) -> Vec<Vec<Bytes>> {
+fn argument_forms_of_word(word: &[u8], pass: WordFormRarity) -> Vec<Vec<InputByteString>> {
     let dashed = |dashes: &[u8]| [dashes, word].concat();
-    let alone = |word: Bytes| vec![word];
-    let valued = |word: Bytes| vec![word, NUMBER.to_vec()];
-    let option = option(word);
+    let alone = |word: InputByteString| vec![word];
+    let valued = |word: InputByteString| vec![word, PLACEHOLDER_OPTION_VALUE.to_vec()];
+    let option = with_option_dashes(word);
     match (pass, word[0]) {
-        (Pass::Usual, b'-') => vec![alone(assigned(&option)), alone(option.clone()), valued(option)],
-        (Pass::Usual, _) => [assigned(&option), option, assigned(word), dashed(b"")]
-            .map(alone)
-            .into(),
-        (Pass::Rare, b'-') => vec![alone([word, NUMBER].concat())],
-        (Pass::Rare, _) => vec![valued(option), valued(dashed(b"")), valued(dashed(b"-"))],
+        (WordFormRarity::Usual, b'-') => vec![
+            alone(with_placeholder_value(&option)),
+            alone(option.clone()),
+            valued(option),
+        ],
+        (WordFormRarity::Usual, _) => [
+            with_placeholder_value(&option),
+            option,
+            with_placeholder_value(word),
+            dashed(b""),
+        ]
+        .map(alone)
+        .into(),
+        (WordFormRarity::Rare, b'-') => vec![alone([word, PLACEHOLDER_OPTION_VALUE].concat())],
+        (WordFormRarity::Rare, _) => vec![valued(option), valued(dashed(b"")), valued(dashed(b"-"))],
     }
 }
 
-/// The command line with each of the last arguments changed in each of the ways that `change` gives.
-fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Vec<Vec<Bytes>> {
+/// Variants of the command line, in each of which one of the last few arguments is replaced by one of the results of `change` for it.
+fn variants_with_arg_changed(
+    arguments: &[InputByteString],
+    change: impl Fn(&[u8]) -> Vec<InputByteString>,
+) -> Vec<Vec<InputByteString>> {
     let mut made = Vec::new();
-    for n in (0..arguments.len()).rev().take(MAX_EDITED) {
+    for n in (0..arguments.len()).rev().take(MAX_TRAILING_ARGS_EDITED) {
         let with = |changed| [&arguments[..n], &[changed], &arguments[n + 1..]].concat();
         made.extend(change(&arguments[n]).into_iter().map(with));
     }
@@ -143,16 +158,18 @@ fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Ve
 }
 
 /// The edited variants of a command line. `others` are arguments that had an effect in other inputs, and are combined with `arguments`.
-pub fn of_arguments(
-    arguments: Vec<Bytes>,
-    others: &[Vec<Bytes>],
-    dictionary: &Dictionary,
-) -> impl Iterator<Item = Vec<Bytes>> + use<> {
-    let mut first = vec![[&arguments[..], &[NUMBER.to_vec()]].concat()];
-    first.extend(each_changed(&arguments, |own| {
-        vec![[own, NUMBER].concat(), assigned(own)]
+pub fn command_line_variants(
+    arguments: Vec<InputByteString>,
+    others: &[Vec<InputByteString>],
+    dictionary: &ProgramWordDictionary,
+) -> impl Iterator<Item = Vec<InputByteString>> + use<> {
+    let mut first = vec![[&arguments[..], &[PLACEHOLDER_OPTION_VALUE.to_vec()]].concat()];
+    first.extend(variants_with_arg_changed(&arguments, |own| {
+        vec![[own, PLACEHOLDER_OPTION_VALUE].concat(), with_placeholder_value(own)]
     }));
-    first.extend(each_changed(&arguments, |own| replaced(own, NUMBER)));
+    first.extend(variants_with_arg_changed(&arguments, |own| {
+        variants_with_token_replaced(own, PLACEHOLDER_OPTION_VALUE)
+    }));
     first.extend((0..arguments.len()).map(|n| [&arguments[..n], &arguments[n + 1..]].concat()));
     for other in others {
         // Both may begin with the same subcommand.
@@ -162,50 +179,52 @@ pub fn of_arguments(
     }
     let with_word = move |word: &[u8], pass| {
         let mut made = match pass {
-            Pass::Usual if word[0] == b'-' => Vec::new(),
-            Pass::Usual => each_changed(&arguments, |own| replaced(own, word)),
-            Pass::Rare => each_changed(&arguments, |own| {
-                let joined = [(b"=", word), (b",", word), (b",", &assigned(word))];
+            WordFormRarity::Usual if word[0] == b'-' => Vec::new(),
+            WordFormRarity::Usual => {
+                variants_with_arg_changed(&arguments, |own| variants_with_token_replaced(own, word))
+            }
+            WordFormRarity::Rare => variants_with_arg_changed(&arguments, |own| {
+                let joined = [(b"=", word), (b",", word), (b",", &with_placeholder_value(word))];
                 joined.map(|(between, last)| [own, between, last].concat()).into()
             }),
         };
         let without_last = &arguments[..arguments.len().saturating_sub(1)];
-        for form in forms(word, pass) {
+        for form in argument_forms_of_word(word, pass) {
             let form = &form[..];
             made.extend([[without_last, form], [&arguments, form], [form, &arguments]].map(|both| both.concat()));
         }
         made
     };
-    first.into_iter().chain(dictionary.each(with_word))
+    first.into_iter().chain(dictionary.flat_map_words(with_word))
 }
 
 /// The edited variants of a short text: an environment variable, standard input or a file. Trailing newlines stay at the end, as one.
-pub fn of_text(text: &[u8], dictionary: &Dictionary) -> impl Iterator<Item = Bytes> + use<> {
+pub fn text_variants(text: &[u8], dictionary: &ProgramWordDictionary) -> impl Iterator<Item = InputByteString> + use<> {
     let length = text.iter().rposition(|b| *b != b'\n').map_or(0, |last| last + 1);
     let (body, end) = (text[..length].to_vec(), text[length..].first().copied());
-    let appended = |body: &[u8], between: &[&[u8]], last: &[u8]| -> Vec<Bytes> {
+    let appended = |body: &[u8], between: &[&[u8]], last: &[u8]| -> Vec<InputByteString> {
         between.iter().map(|between| [body, between, last].concat()).collect()
     };
-    let mut first = appended(&body, &[b"", b" ", b"=", b"\n", b":", b","], NUMBER);
-    first.extend(replaced(&body, NUMBER));
+    let mut first = appended(&body, &[b"", b" ", b"=", b"\n", b":", b","], PLACEHOLDER_OPTION_VALUE);
+    first.extend(variants_with_token_replaced(&body, PLACEHOLDER_OPTION_VALUE));
     let with_word = move |word: &[u8], pass| {
-        let valued = [word, b" ", NUMBER].concat();
+        let valued = [word, b" ", PLACEHOLDER_OPTION_VALUE].concat();
         match pass {
-            Pass::Usual => [
-                replaced(&body, word),
-                vec![assigned(word), valued],
+            WordFormRarity::Usual => [
+                variants_with_token_replaced(&body, word),
+                vec![with_placeholder_value(word), valued],
                 appended(&body, &[b" ", b"\n"], word),
             ]
             .concat(),
-            Pass::Rare => [
+            WordFormRarity::Rare => [
                 appended(&body, &[b"=", b",", b":"], word),
-                appended(&body, &[b"\n", b" ", b","], &assigned(word)),
+                appended(&body, &[b"\n", b" ", b","], &with_placeholder_value(word)),
                 appended(&body, &[b"\n", b" "], &valued),
             ]
             .concat(),
         }
     };
-    let all = first.into_iter().chain(dictionary.each(with_word));
+    let all = first.into_iter().chain(dictionary.flat_map_words(with_word));
     all.map(move |body| body.into_iter().chain(end).collect())
 }
 
@@ -213,14 +232,14 @@ pub fn of_text(text: &[u8], dictionary: &Dictionary) -> impl Iterator<Item = Byt
 mod tests {
     use super::*;
 
-    fn words(text: &str) -> Vec<Bytes> {
+    fn words(text: &str) -> Vec<InputByteString> {
         text.split(' ').map(|word| word.as_bytes().to_vec()).collect()
     }
 
     #[test]
     fn options_keys_and_values_are_tried_with_own_words_first() {
-        let dictionary = Dictionary::new(&words("-l,--level fast src/main.rs %d"), &words("help"));
-        let edits: Vec<_> = of_arguments(words("--mode=x"), &[words("-v")], &dictionary).collect();
+        let dictionary = ProgramWordDictionary::new(&words("-l,--level fast src/main.rs %d"), &words("help"));
+        let edits: Vec<_> = command_line_variants(words("--mode=x"), &[words("-v")], &dictionary).collect();
         let place = |wanted: &str| edits.iter().position(|edit| *edit == words(wanted));
         for wanted in [
             "--mode=x -v",
@@ -242,7 +261,7 @@ mod tests {
 
     #[test]
     fn a_text_keeps_its_line_end() {
-        let edits: Vec<_> = of_text(b"set x\n\n", &Dictionary::new(&words("level"), &[])).collect();
+        let edits: Vec<_> = text_variants(b"set x\n\n", &ProgramWordDictionary::new(&words("level"), &[])).collect();
         for wanted in ["set level\n", "set x 1\n", "set x\nlevel=1\n"] {
             assert!(edits.contains(&wanted.as_bytes().to_vec()), "{wanted}");
         }

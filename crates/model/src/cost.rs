@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 pub type Cost = u64;
 
 /// What any run of a Python test costs: pytest sets it up, and the interpreter's heap is restored.
-const INTERPRETER_START: Cost = 5_000;
+const PYTHON_RUN_BASE_COST: Cost = 5_000;
 
 /// The counts of what all processes of a run did, from which the run's cost is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counts {
+pub struct RunCostCounters {
     /// The number of threads, main threads included.
     pub threads: u64,
     /// The number of processes, if the run cannot reuse a process by restoring its memory: it has several, or one queries the kernel for
@@ -53,61 +53,62 @@ pub struct StartUp {
 
 impl StartUp {
     /// The minimum cost of a start-up after which later runs are forked. A cheaper start-up is repeated in each run.
-    const LEAST: Cost = 2_000;
+    const MIN_COST_FOR_FORKING: Cost = 2_000;
 
-    /// The start-up of a run that has these counts when it creates its first thread, if later runs can be forked at its end.
-    pub fn of(counts: &Counts) -> Option<StartUp> {
+    /// The steps and cost of a run's single-threaded start-up, from the run's counts when it creates its first thread. `None` unless later
+    /// runs can be forked at that point, which needs a costly start-up and a program that is not interpreted.
+    pub fn if_worth_forking(counts: &RunCostCounters) -> Option<StartUp> {
         // Each fork pays again for the memory that the start-up has allocated.
         let work = Work {
             allocated_bytes: counts.work.allocated_bytes,
             ..Work::default()
         };
-        let empty = Counts {
+        let empty = RunCostCounters {
             threads: counts.threads,
             work,
-            ..Counts::default()
+            ..RunCostCounters::default()
         };
-        let costs = [false, true].map(|detects| counts.cost(detects).saturating_sub(empty.cost(detects)));
-        (costs[1] >= StartUp::LEAST && !counts.is_interpreted).then_some(StartUp {
+        let costs = [false, true].map(|detects| counts.run_cost(detects).saturating_sub(empty.run_cost(detects)));
+        (costs[1] >= StartUp::MIN_COST_FOR_FORKING && !counts.is_interpreted).then_some(StartUp {
             steps: counts.steps,
             costs,
         })
     }
 }
 
-impl Counts {
+impl RunCostCounters {
     /// The number of scheduling points after the single-threaded start-up.
-    pub fn threaded_steps(&self) -> u64 {
+    pub fn steps_after_start_up(&self) -> u64 {
         self.steps.saturating_sub(self.start_up.steps)
     }
 
     /// These counts without the discount for the start-up. They apply to the first run of a test, which executes the start-up itself.
-    pub fn with_whole_start_up(self) -> Counts {
-        Counts {
+    pub fn without_start_up_discount(self) -> RunCostCounters {
+        RunCostCounters {
             start_up: StartUp::default(),
             ..self
         }
     }
 
     /// The cost of a run with these counts and with race detection.
-    pub fn detection_cost(&self) -> Cost {
-        self.cost(true)
+    pub fn cost_with_detector(&self) -> Cost {
+        self.run_cost(true)
     }
 
     /// The cost of a run with these counts and without race detection.
-    pub fn plain_cost(&self) -> Cost {
-        self.cost(false)
+    pub fn cost_no_detector(&self) -> Cost {
+        self.run_cost(false)
     }
 
     /// The counts to charge for a run that passed `repeated_steps` of its scheduling points on a fast path, at about an eighth of the time.
-    pub fn discounting(self, repeated_steps: u64) -> Counts {
+    pub fn with_fast_path_discount(self, repeated_steps: u64) -> RunCostCounters {
         let steps = self.steps - repeated_steps.min(self.steps) / 8 * 7;
-        Counts { steps, ..self }
+        RunCostCounters { steps, ..self }
     }
 
     /// The cost of a run with these counts, with race detection if `detects`. An eighth of the start-up is charged, since most runs are
     /// forked after it, but not every start-up allows that.
-    pub fn cost(&self, detects: bool) -> Cost {
+    pub fn run_cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
         let terms: [(u64, [u64; 2]); 24] = [
@@ -143,7 +144,7 @@ impl Counts {
         let counted = products.into_iter().fold(0, u64::saturating_add) / 1000;
         let counted = counted - self.start_up.costs[column].min(counted) / 8 * 7;
         match self.is_interpreted {
-            true => INTERPRETER_START + counted * 5 / 2,
+            true => PYTHON_RUN_BASE_COST + counted * 5 / 2,
             false => counted,
         }
     }

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// The state of a lock that a writer holds. Smaller states count its readers.
-pub const EXCLUSIVE: u64 = (1 << 30) - 1;
+pub const WRITE_LOCKED_STATE: u64 = (1 << 30) - 1;
 
 /// An operation on a lock or a similar object, whose effect follows from the object's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub enum Primitive {
 
 /// What a [`Primitive`] operation does when its synchronisation object is in a given state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum SyncPrimitiveEffect {
     /// The thread waits.
     Blocks,
     /// The operation only reads the object's state.
@@ -46,24 +46,24 @@ pub enum Effect {
 
 impl Primitive {
     /// The effect of this operation on an object in `state`. A once control is 0 at first, 1 while its initialiser runs, and 2 afterwards.
-    pub fn effect(self, state: u64) -> Effect {
+    pub fn effect_in_state(self, state: u64) -> SyncPrimitiveEffect {
         use Primitive::*;
         match (self, state) {
-            (Lock | TryLock, 0) => Effect::Writes(EXCLUSIVE),
-            (ReadLock | TryReadLock, ..EXCLUSIVE) | (Increment, _) => Effect::Writes(state + 1),
-            (Decrement | TryDecrement, 1..) => Effect::Writes(state - 1),
-            (Unlock, _) | (Broadcast, 1..) | (Park, 1) => Effect::Writes(0),
-            (Downgrade | Unpark, _) | (OnceBegin, 0) => Effect::Writes(1),
-            (OnceEnd, _) => Effect::Writes(2),
-            (Lock | ReadLock | Decrement | Park, _) | (OnceBegin, 1) => Effect::Blocks,
-            (TryLock | TryReadLock | TryDecrement | Broadcast | OnceBegin, _) => Effect::Reads,
+            (Lock | TryLock, 0) => SyncPrimitiveEffect::Writes(WRITE_LOCKED_STATE),
+            (ReadLock | TryReadLock, ..WRITE_LOCKED_STATE) | (Increment, _) => SyncPrimitiveEffect::Writes(state + 1),
+            (Decrement | TryDecrement, 1..) => SyncPrimitiveEffect::Writes(state - 1),
+            (Unlock, _) | (Broadcast, 1..) | (Park, 1) => SyncPrimitiveEffect::Writes(0),
+            (Downgrade | Unpark, _) | (OnceBegin, 0) => SyncPrimitiveEffect::Writes(1),
+            (OnceEnd, _) => SyncPrimitiveEffect::Writes(2),
+            (Lock | ReadLock | Decrement | Park, _) | (OnceBegin, 1) => SyncPrimitiveEffect::Blocks,
+            (TryLock | TryReadLock | TryDecrement | Broadcast | OnceBegin, _) => SyncPrimitiveEffect::Reads,
         }
     }
 }
 
-/// The kind of an access.
+/// The kind of an access to an atomic variable or a synchronisation object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Operation {
+pub enum SyncAccessKind {
     /// An atomic load.
     Load,
     /// An atomic store.
@@ -80,22 +80,22 @@ pub enum Operation {
 
 /// Marks a read in a loop whose iterations change nothing. All earlier reads of this iteration found the same values as in the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Repeat {
+pub struct RepeatedLoopRead {
     /// The index of the corresponding read in the previous iteration of the loop.
     pub previous: u32,
     /// The number of reads that followed the corresponding read in the previous iteration.
     pub remaining: u32,
-    /// The loop is known to spin until another thread writes ([`Role::Spin`]).
+    /// The loop is known to spin until another thread writes ([`DporCallStackTreatment::Spin`]).
     pub is_wait: bool,
 }
 
 /// An access to an atomic variable or a synchronisation object, as logged for the exhaustive search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Access {
+pub struct LoggedSyncAccess {
     /// The number of the accessed atomic variable or synchronisation object within the run.
     pub location: u32,
     /// The kind of the access.
-    pub operation: Operation,
+    pub operation: SyncAccessKind,
     /// The memory ordering of the access if it writes (index 0), and if it does not (index 1).
     pub orders: [MemoryOrder; 2],
     /// The runtime can perform this access only on the newest value of its location.
@@ -107,12 +107,12 @@ pub struct Access {
     /// The value that the access writes, if it writes.
     pub written: Option<u64>,
     /// Set if the access repeats a read from the previous iteration of a loop that has changed nothing.
-    pub repeat: Option<Repeat>,
+    pub repeat: Option<RepeatedLoopRead>,
 }
 
 /// A nondeterministic choice other than which thread runs or which store is read. Alternative 0 is the default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ChoiceKind {
+pub enum NondeterministicChoiceKind {
     /// Whether a wait returns, or a weak compare-exchange fails, without a reason.
     Spurious,
     /// Whether a timed wait expires at once.
@@ -123,7 +123,7 @@ pub enum ChoiceKind {
 
 /// A change of a reference count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CountChange {
+pub enum RefCountChange {
     /// An increment.
     Up,
     /// A decrement that leaves other references.
@@ -132,11 +132,11 @@ pub enum CountChange {
     Last,
 }
 
-/// What an event does.
+/// What an event in the log of the exhaustive search does, such as an access, a fence or the creation of a thread.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Action {
+pub enum LoggedEventAction {
     /// Accesses an atomic variable or a synchronisation object.
-    Access(Access),
+    Access(LoggedSyncAccess),
     /// A fence.
     Fence(MemoryOrder),
     /// Creates this thread.
@@ -145,16 +145,20 @@ pub enum Action {
     After(Vec<u32>),
     /// Takes one of `count` alternatives.
     #[allow(missing_docs)]
-    Choice { kind: ChoiceKind, taken: u8, count: u8 },
+    Choice {
+        kind: NondeterministicChoiceKind,
+        taken: u8,
+        count: u8,
+    },
     /// Changes the reference count at this location.
-    Count(u32, CountChange),
+    Count(u32, RefCountChange),
     /// Affects no other thread: a sleep, or the end of a thread.
     Local,
 }
 
-/// When an event is executed.
+/// When a logged event is executed, relative to the schedule that the run follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Timing {
+pub enum EventExecutionTiming {
     /// The event is executed when the schedule selects it.
     Scheduled,
     /// The event is scheduled like any other, but as late as possible.
@@ -167,21 +171,21 @@ pub enum Timing {
 
 /// One entry in a run's log: an operation whose order or outcome can matter to another thread.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Event {
+pub struct DporLogEvent {
     /// The thread that executes the event.
     pub thread: ThreadId,
     /// A hash of the event's call stack.
     pub key: u32,
     /// When the event is executed, relative to the schedule.
-    pub timing: Timing,
+    pub timing: EventExecutionTiming,
     /// What the event does.
-    pub action: Action,
+    pub action: LoggedEventAction,
 }
 
 /// How the exhaustive search treats the atomic operations and futex calls with one call stack. Most roles turn a part of a standard library
 /// into a single event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Role {
+pub enum DporCallStackTreatment {
     /// The operation is an ordinary event.
     Plain,
     /// An ordinary event in a loop that repeats itself until another thread writes. After one such iteration the thread waits.
@@ -218,9 +222,10 @@ pub enum Role {
     Unmodelled,
 }
 
-/// One event of a schedule.
+/// One step of the schedule that a run of the exhaustive search must follow: the thread that executes the next event, and that event's
+/// outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
+pub struct DporScheduleStep {
     /// The thread that executes the event.
     pub thread: ThreadId,
     /// The alternative of a choice. For an access it is a rank in modification order, and the access comes directly after
@@ -230,7 +235,7 @@ pub struct Step {
 
 /// The goal of a targeted run: an access of another thread is to follow a write directly. Both are named by their call stack hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Aim {
+pub struct WriteThenAccessGoal {
     /// The writing thread. It runs first, and is paused before the write.
     pub writer: ThreadId,
     /// The key (call stack hash) of the write.
@@ -239,9 +244,10 @@ pub struct Aim {
     pub read: u32,
 }
 
-/// The order of the other threads in a run with an [`Aim`]. The default is ascending.
+/// The order in which the threads other than the writer run, in a targeted run that makes an access directly follow a write ([`WriteThenAccessGoal`]). The
+/// default is by ascending thread number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct AimOrder {
+pub struct TargetedRunThreadOrder {
     /// This thread runs before the writer, as far as it can.
     pub before: Option<ThreadId>,
     /// This thread is the first to run while the writer is paused.
@@ -251,15 +257,15 @@ pub struct AimOrder {
 /// The instructions for one run of the exhaustive search. After the steps, each access uses the newest value and each choice is the
 /// default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Script {
+pub struct DporRunScript {
     /// The schedule of the run's first events.
-    pub steps: Vec<Step>,
-    /// The role of each known key (call stack hash), sorted by key.
-    pub roles: Vec<(u32, Role)>,
+    pub steps: Vec<DporScheduleStep>,
+    /// How the run must treat the operations of each known call stack, as (call stack hash, role) pairs sorted by hash.
+    pub roles: Vec<(u32, DporCallStackTreatment)>,
     /// The run tests whether a loop ends by itself: after the steps only the last thread runs, until it changes anything or must wait.
     pub is_probe: bool,
     /// For a targeted run, the write and the access of another thread that is to follow it directly.
-    pub aim: Option<Aim>,
+    pub aim: Option<WriteThenAccessGoal>,
     /// Each weak compare-exchange is a choice point, at which it may fail spuriously.
     pub fails_exchanges: bool,
 }
@@ -280,28 +286,28 @@ pub enum Obstacle {
     /// A loop that seemed to wait ended by itself, or a thread waits in a loop without atomics.
     Loop,
     /// A thread calls a function of the C library whose effect on other threads is not known.
-    UnlistedCall(CallName),
+    UnlistedCall(TruncatedFunctionName),
 }
 
-/// The first bytes of a function's name.
+/// The name of a function, truncated to 32 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CallName([u8; 32]);
+pub struct TruncatedFunctionName([u8; 32]);
 
-impl CallName {
-    /// Keeps as much of the name as fits.
-    pub fn new(name: &str) -> CallName {
-        CallName(core::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)))
+impl TruncatedFunctionName {
+    /// Stores a function name, truncated to 32 bytes.
+    pub fn new(name: &str) -> TruncatedFunctionName {
+        TruncatedFunctionName(core::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)))
     }
 
-    /// The name.
+    /// The stored function name, which may be truncated.
     pub fn as_str(&self) -> &str {
         core::str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
     }
 }
 
-/// Why a log ends before the run did.
+/// Why the event log of a run of the exhaustive search ends before the run did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Cut {
+pub enum LogTruncationReason {
     /// The run could not follow its script.
     Diverged,
     /// The operations with these keys (call stack hashes) repeat in a spin loop.
@@ -310,9 +316,10 @@ pub enum Cut {
     Obstacle(Obstacle),
 }
 
-/// A call stack for which the run's script had no role. The run treated its operations as [`Role::Plain`].
+/// A call stack that the exhaustive search has not classified yet, so the run's script had no role for it. The run treated its operations
+/// as ordinary events ([`DporCallStackTreatment::Plain`]).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewKey {
+pub struct UnclassifiedCallStack {
     /// The hash of the call stack.
     pub key: u32,
     /// The kind of the atomic operation; none for a futex call.
@@ -327,15 +334,15 @@ pub struct NewKey {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
     /// The events in the order of execution.
-    pub events: Vec<Event>,
+    pub events: Vec<DporLogEvent>,
     /// The accesses at which threads were blocked when the process ended.
-    pub blocked: Vec<Event>,
+    pub blocked: Vec<DporLogEvent>,
     /// The accesses that overlap an older location of another size, each as the index of the event and the number of that older location.
     pub overlaps: Vec<(u32, u32)>,
-    /// The call stacks that occurred in the run and had no role in its script.
-    pub new_keys: Vec<NewKey>,
+    /// The call stacks that occurred in the run and that the search has not classified yet, so its script had no role for them.
+    pub new_keys: Vec<UnclassifiedCallStack>,
     /// A timeout was too long to expire while other threads could run.
     pub has_long_timeout: bool,
     /// The reason why the log ends before the run did, if it does.
-    pub cut: Option<Cut>,
+    pub cut: Option<LogTruncationReason>,
 }

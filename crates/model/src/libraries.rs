@@ -12,7 +12,8 @@ pub enum Known {
     System,
     /// Directories below the system prefixes in which containers often have the user's checkout.
     Checkout,
-    /// The crate and the header that execute the scenarios of generated tests.
+    /// The paths of deadheat's own Rust crate and C++ header that execute the scenarios (sets of concurrent method calls) of generated
+    /// tests.
     ScenarioDriver,
     /// Parts of the paths of test frameworks' own files.
     TestFramework,
@@ -54,7 +55,7 @@ pub enum Known {
 impl Known {
     /// The names, or parts of names, by which this kind of code is recognised.
     #[rustfmt::skip]
-    pub const fn names(self) -> &'static [&'static str] {
+    pub const fn name_patterns(self) -> &'static [&'static str] {
         match self {
             Known::Dependency => &[
                 "/registry/src/", "/git/checkouts/", "/include/c++/", "/lib/clang/", "/_deps/", "/subprojects/",
@@ -107,17 +108,17 @@ impl Known {
     }
 
     /// Whether `text` contains one of the names of this kind of code.
-    pub fn is_in(self, text: &str) -> bool {
-        self.names().iter().any(|name| text.contains(name))
+    pub fn has_pattern_in(self, text: &str) -> bool {
+        self.name_patterns().iter().any(|name| text.contains(name))
     }
 
     /// Whether `text` starts with one of the names of this kind of code.
     pub fn starts(self, text: &str) -> bool {
-        self.names().iter().any(|name| text.starts_with(name))
+        self.name_patterns().iter().any(|name| text.starts_with(name))
     }
 
     /// Whether `text` equals one of the names of this kind of code.
     pub fn is(self, text: &str) -> bool {
-        self.names().contains(&text)
+        self.name_patterns().contains(&text)
     }
 }

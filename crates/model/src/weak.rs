@@ -15,14 +15,17 @@ pub enum MemoryModel {
     C11,
 }
 
-/// One stale read, overtaking store, spurious failure, spurious wake-up or choice of a waiter.
+/// One non-default outcome that a run gives to an operation: a stale read, a store that is placed before newer ones in modification order,
+/// a spurious failure or wake-up, or the choice of which waiter a signal wakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Choice {
+pub struct WeakBehaviourChoice {
     /// The thread whose operation the choice applies to.
     pub thread: ThreadId,
-    /// How many atomic loads, stores, weak compare-exchanges, waits and signals that thread has made before.
+    /// Identifies the operation: the number of atomic loads, stores, weak compare-exchanges, waits and signals that its thread has made
+    /// before it.
     pub ordinal: u64,
-    /// How many stores the load misses or the store overtakes, or how many waiters the signal skips. 0 for a spurious event.
+    /// How many of the newest stores the load misses or the store precedes in modification order, or how many waiters the signal skips. 0
+    /// for a spurious event.
     pub age: u8,
 }
 
@@ -45,7 +48,7 @@ pub enum AtomicAction {
 
 impl AtomicAction {
     /// The strongest memory ordering below sequential consistency that this kind of operation can have.
-    pub fn synchronising_order(self) -> MemoryOrder {
+    pub fn strongest_non_seq_cst_order(self) -> MemoryOrder {
         match self {
             AtomicAction::Load => MemoryOrder::Acquire,
             AtomicAction::Store => MemoryOrder::Release,

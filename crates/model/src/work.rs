@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The work of one process that its scheduling points and back edges do not show.
+/// Counts of the work that one process has done besides scheduling points and loop iterations, such as allocations, access checks and I/O.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
     /// The number of heap allocations.
@@ -26,9 +26,11 @@ pub struct Work {
 pub struct RareWork {
     /// The number of IP connections that the process opened, plus the datagrams that it addressed.
     pub connections: u64,
-    /// The number of traps in uninstrumented code that were hit. Each takes a signal, and changes the protection of a whole library twice.
+    /// The number of breakpoint traps that were hit in uninstrumented code. Each costs a signal, and changes the memory protection of a
+    /// whole library twice.
     pub traps: u64,
-    /// The number of times that the process passed a hook in a prebuilt library. It approximates the work of those libraries.
+    /// The number of times that the process executed a hook that deadheat has patched into a prebuilt library. It approximates the work of
+    /// those libraries.
     pub hooks: u64,
     /// The number of prebuilt libraries that the process loaded. They often prevent a snapshot, so that each run starts them again.
     pub libraries: u64,

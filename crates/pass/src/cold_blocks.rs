@@ -15,7 +15,11 @@ pub fn find(function: Value) -> HashSet<LLVMBasicBlockRef> {
     let mut normal: HashSet<LLVMBasicBlockRef> = blocks.iter().take(1).copied().collect();
     let mut open = Vec::from_iter(normal.iter().copied());
     while let Some(block) = open.pop() {
-        open.extend(normal_successors(block).into_iter().filter(|next| normal.insert(*next)));
+        open.extend(
+            non_unwinding_successors(block)
+                .into_iter()
+                .filter(|next| normal.insert(*next)),
+        );
     }
     let has_cold_instruction = |block| {
         let mut instructions = ir::instructions(block).into_iter();
@@ -26,7 +30,7 @@ pub fn find(function: Value) -> HashSet<LLVMBasicBlockRef> {
 }
 
 /// The successors that are reached without unwinding.
-fn normal_successors(block: LLVMBasicBlockRef) -> Vec<LLVMBasicBlockRef> {
+fn non_unwinding_successors(block: LLVMBasicBlockRef) -> Vec<LLVMBasicBlockRef> {
     llvm!({
         let end = LLVMGetBasicBlockTerminator(block);
         match LLVMIsAInvokeInst(end).is_null() {

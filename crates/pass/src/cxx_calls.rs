@@ -6,23 +6,23 @@ use crate::ir::{self, Ir, Value, is_plain_pointer, operand};
 use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind::{self, Read, Write};
-use deadheat_wire::measure::{Measure, STREAM_OF_LIBCXX, STREAM_OF_LIBSTDCXX};
+use deadheat_wire::measure::{LIBCXX_STREAM_OFFSETS, LIBSTDCXX_STREAM_OFFSETS, Measure};
 use llvm_sys::LLVMIntPredicate::LLVMIntNE;
 
 /// The size of a pointer in a node or a string. It is also the offset of the pointer to the previous node in a list node.
-const LINK: u32 = 8;
+const POINTER_BYTES: u32 = 8;
 
 /// The mangled names of the stream classes, after `_ZN` and the namespace.
-const STREAMS: [&str; 5] = [
+const MANGLED_STREAM_CLASSES: [&str; 5] = [
     "13basic_ostreamI",
     "13basic_istreamI",
     "19basic_ostringstreamI",
     "19basic_istringstreamI",
     "18basic_stringstreamI",
 ];
-const BUFFERS: [&str; 2] = ["15basic_stringbufI", "13basic_filebufI"];
+const MANGLED_STREAMBUF_CLASSES: [&str; 2] = ["15basic_stringbufI", "13basic_filebufI"];
 /// The mangled name prefixes of libstdc++'s functions whose first argument is a stream, provided that the symbol names a stream class.
-const STREAM_FUNCTIONS: [&str; 8] = [
+const MANGLED_STREAM_FUNCTIONS: [&str; 8] = [
     "16__ostream_insertI",
     "17__istream_extract",
     "4endlI",
@@ -61,29 +61,37 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
         [_, _, Some(parent), Some(header)] if is("_ZSt29_Rb_tree_insert_and_rebalanceb") => add(
             Write,
             parent,
-            measured::with_count(ir, Measure::TreeInsertion, header, operand(call, 0)),
+            measured::extent_from_pointer_and_count(ir, Measure::TreeInsertion, header, operand(call, 0)),
         ),
         [_, Some(next), ..] if is("_ZNSt8__detail15_List_node_base7_M_hookE") => {
-            let link = ir.offset(next, ir.int(LINK.into()));
-            add(Write, link, Extent::Bytes(LINK));
-            add(Write, ir.load(ir.ptr, link, LINK), Extent::Bytes(LINK));
+            let link = ir.offset(next, ir.int(POINTER_BYTES.into()));
+            add(Write, link, Extent::Bytes(POINTER_BYTES));
+            add(
+                Write,
+                ir.load(ir.ptr, link, POINTER_BYTES),
+                Extent::Bytes(POINTER_BYTES),
+            );
         }
         [Some(node), ..] if is("_ZNSt8__detail15_List_node_base9_M_unhookE") => {
             let [next, previous] =
-                [0, LINK].map(|offset| ir.load(ir.ptr, ir.offset(node, ir.int(offset.into())), LINK));
-            add(Write, previous, Extent::Bytes(LINK));
-            add(Write, ir.offset(next, ir.int(LINK.into())), Extent::Bytes(LINK));
+                [0, POINTER_BYTES].map(|offset| ir.load(ir.ptr, ir.offset(node, ir.int(offset.into())), POINTER_BYTES));
+            add(Write, previous, Extent::Bytes(POINTER_BYTES));
+            add(
+                Write,
+                ir.offset(next, ir.int(POINTER_BYTES.into())),
+                Extent::Bytes(POINTER_BYTES),
+            );
         }
         [Some(header), ..] if is("_ZNSt8__detail15_List_node_base10_M_reverseE") => {
-            add(Write, header, Extent::Bytes(2 * LINK))
+            add(Write, header, Extent::Bytes(2 * POINTER_BYTES))
         }
         [Some(position), Some(first), Some(last), _] if is("_ZNSt8__detail15_List_node_base11_M_transferE") => {
             let moves = ir.compare(llvm_sys::LLVMIntPredicate::LLVMIntNE, position, last);
-            let length = Extent::Dynamic(ir.select(moves, ir.int(LINK.into()), ir.int(0)));
+            let length = Extent::Dynamic(ir.select(moves, ir.int(POINTER_BYTES.into()), ir.int(0)));
             for node in [position, first, last] {
-                let link = ir.offset(node, ir.int(LINK.into()));
+                let link = ir.offset(node, ir.int(POINTER_BYTES.into()));
                 add(Write, link, length);
-                add(Write, ir.load(ir.ptr, link, LINK), length);
+                add(Write, ir.load(ir.ptr, link, POINTER_BYTES), length);
             }
         }
         // libc++ has compiled `sort` for the arithmetic types.
@@ -94,10 +102,10 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
         [_, Some(text), ..] if is_exception_constructor(symbol) && symbol.ends_with("EPKc") => {
             add(Read, text, Extent::CString)
         }
-        arguments if let Some(number) = string_argument(symbol) => {
+        arguments if let Some(number) = string_argument_index(symbol) => {
             for (bytes, extent) in arguments[number]
                 .into_iter()
-                .flat_map(|string| string_parts(ir, string, symbol))
+                .flat_map(|string| string_length_and_data_ranges(ir, string, symbol))
             {
                 add(Read, bytes, extent);
             }
@@ -107,16 +115,18 @@ pub fn of_call(ir: &Ir, call: Value, symbol: &str, found: &mut Vec<Statement>) {
             add(Read, text, Extent::Dynamic(operand(call, 2)))
         }
         arguments => {
-            let Some((kind, number, measure, layout)) = stream_use(symbol) else {
+            let Some((kind, number, measure, layout)) = stream_buffer_access(symbol) else {
                 return;
             };
             arguments[number].inspect(|object| add(kind, *object, Extent::Measured(measure, ir.int(layout))));
-            match arguments[1].zip(transfer(symbol)) {
-                Some((text, Transfer::Text)) => add(Read, text, Extent::Dynamic(operand(call, 2))),
-                Some((value, Transfer::Value)) => add(Write, value, Extent::Bytes(1)),
-                Some((string, Transfer::String)) => {
-                    add(Write, ir.offset(string, ir.int(LINK.into())), Extent::Bytes(LINK))
-                }
+            match arguments[1].zip(second_stream_argument_use(symbol)) {
+                Some((text, StreamArgumentUse::Text)) => add(Read, text, Extent::Dynamic(operand(call, 2))),
+                Some((value, StreamArgumentUse::Value)) => add(Write, value, Extent::Bytes(1)),
+                Some((string, StreamArgumentUse::String)) => add(
+                    Write,
+                    ir.offset(string, ir.int(POINTER_BYTES.into())),
+                    Extent::Bytes(POINTER_BYTES),
+                ),
                 None => {}
             }
         }
@@ -129,7 +139,7 @@ fn is_exception_constructor(symbol: &str) -> bool {
 }
 
 /// The index of the `std::string` argument that the library function `symbol` reads, if it has one.
-fn string_argument(symbol: &str) -> Option<usize> {
+fn string_argument_index(symbol: &str) -> Option<usize> {
     let has_string = |starts: [&str; 2]| starts.iter().any(|start| symbol.contains(start));
     let of_constructor = ["ERKNSt7__cxx1112basic_stringIc", "ERKNSt3__112basic_stringIc"];
     if is_exception_constructor(symbol) && has_string(of_constructor) {
@@ -144,25 +154,29 @@ fn string_argument(symbol: &str) -> Option<usize> {
 }
 
 /// The address and extent of a string object's length field and of its characters, in the layout of the library that `symbol` belongs to.
-fn string_parts(ir: &Ir, string: Value, symbol: &str) -> [(Value, Extent); 2] {
-    let field = |number: u32| ir.offset(string, ir.int((number * LINK).into()));
-    let length = ir.load(ir.i64, field(1), LINK);
+fn string_length_and_data_ranges(ir: &Ir, string: Value, symbol: &str) -> [(Value, Extent); 2] {
+    let field = |number: u32| ir.offset(string, ir.int((number * POINTER_BYTES).into()));
+    let length = ir.load(ir.i64, field(1), POINTER_BYTES);
     if !symbol.contains("St3__1") {
         return [
-            (field(1), Extent::Bytes(LINK)),
-            (ir.load(ir.ptr, string, LINK), Extent::Dynamic(length)),
+            (field(1), Extent::Bytes(POINTER_BYTES)),
+            (ir.load(ir.ptr, string, POINTER_BYTES), Extent::Dynamic(length)),
         ];
     }
     // The first byte has a flag for a long string, and above it the length of a short one, whose characters follow.
     let first = ir.widen(ir.load(ir.i8, string, 1));
     let is_long = ir.compare(LLVMIntNE, ir.and(first, ir.int(1)), ir.int(0));
-    let characters = ir.select(is_long, ir.load(ir.ptr, field(2), LINK), ir.offset(string, ir.int(1)));
+    let characters = ir.select(
+        is_long,
+        ir.load(ir.ptr, field(2), POINTER_BYTES),
+        ir.offset(string, ir.int(1)),
+    );
     let length = ir.select(is_long, length, ir.shift_right(first, ir.int(1)));
     [(string, Extent::Bytes(1)), (characters, Extent::Dynamic(length))]
 }
 
 /// What a C++ stream function does with its second argument.
-enum Transfer {
+enum StreamArgumentUse {
     /// The argument is text that the function writes to the stream. Its length is the next argument.
     Text,
     /// The argument is a number or a buffer that the function reads into.
@@ -171,45 +185,49 @@ enum Transfer {
     String,
 }
 
-fn transfer(symbol: &str) -> Option<Transfer> {
+fn second_stream_argument_use(symbol: &str) -> Option<StreamArgumentUse> {
     let has = |parts: &[&str]| parts.iter().any(|part| symbol.contains(part));
     if has(&["_ZSt16__ostream_insertI", "5writeEPK"]) {
-        Some(Transfer::Text)
+        Some(StreamArgumentUse::Text)
     } else if has(&["_ZSt7getlineI", "_ZStrsI"]) {
-        has(&["St7__cxx1112basic_string"]).then_some(Transfer::String)
+        has(&["St7__cxx1112basic_string"]).then_some(StreamArgumentUse::String)
     } else {
-        has(&["10_M_extractI", "rsER", "4readEP", "7getlineEP"]).then_some(Transfer::Value)
+        has(&["10_M_extractI", "rsER", "4readEP", "7getlineEP"]).then_some(StreamArgumentUse::Value)
     }
 }
 
 /// If the function `symbol` uses a stream's buffer: the kind of access, the index of the stream or buffer argument, the rule by which the
 /// runtime finds the accessed bytes, and that rule's operand (the library's layout).
-fn stream_use(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
+fn stream_buffer_access(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
     if let Some(name) = symbol.strip_prefix("_ZSt") {
         let has_stream = ["RSt13basic_ostreamI", "RSt13basic_istreamI", "RSi"]
             .iter()
             .any(|class| name.contains(class));
-        let is_use = has_stream && STREAM_FUNCTIONS.iter().any(|start| name.starts_with(start));
+        let is_use = has_stream && MANGLED_STREAM_FUNCTIONS.iter().any(|start| name.starts_with(start));
         // A manipulator only sets the stream's flags.
         let is_manipulator = name.contains("_Set") || name.contains("_Reset");
-        return (is_use && !is_manipulator).then_some((Write, 0, Measure::StreamBuffer, STREAM_OF_LIBSTDCXX));
+        return (is_use && !is_manipulator).then_some((Write, 0, Measure::StreamBuffer, LIBSTDCXX_STREAM_OFFSETS));
     }
     let name = symbol.strip_prefix("_ZN")?;
     let (is_const, name) = name.strip_prefix('K').map_or((false, name), |name| (true, name));
     let (layout, name) = match name.strip_prefix("St3__1") {
-        Some(name) => (STREAM_OF_LIBCXX, name),
+        Some(name) => (LIBCXX_STREAM_OFFSETS, name),
         None => (
-            STREAM_OF_LIBSTDCXX,
+            LIBSTDCXX_STREAM_OFFSETS,
             name.strip_prefix("St7__cxx11")
                 .or(name.strip_prefix("St"))
                 .unwrap_or(name),
         ),
     };
-    let member_of = |classes: &[&str]| after_arguments(classes.iter().find_map(|class| name.strip_prefix(class))?);
+    let member_of =
+        |classes: &[&str]| skip_stream_template_args(classes.iter().find_map(|class| name.strip_prefix(class))?);
     let of_char = || name.strip_prefix("So").or(name.strip_prefix("Si"));
-    let (measure, member) = match member_of(&BUFFERS) {
+    let (measure, member) = match member_of(&MANGLED_STREAMBUF_CLASSES) {
         Some(member) => (Measure::Buffer, member),
-        None => (Measure::StreamBuffer, member_of(&STREAMS).or_else(of_char)?),
+        None => (
+            Measure::StreamBuffer,
+            member_of(&MANGLED_STREAM_CLASSES).or_else(of_char)?,
+        ),
     };
     let is = |starts: &[&str]| starts.iter().any(|start| member.starts_with(start));
     let (kind, number) = match is_const {
@@ -231,7 +249,7 @@ fn stream_use(symbol: &str) -> Option<(SiteKind, usize, Measure, u64)> {
 }
 
 /// Skips the template arguments of a stream class at the start of a mangled name, and returns the rest, which names the member.
-fn after_arguments(name: &str) -> Option<&str> {
+fn skip_stream_template_args(name: &str) -> Option<&str> {
     let endings = [
         "St11char_traitsI_ESaI_EE",
         "St11char_traitsI_EE",

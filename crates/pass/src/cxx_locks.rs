@@ -1,8 +1,8 @@
 //! The members of C++ synchronisation classes whose code is in `libstdc++.so` or `libc++.so`, and so is not instrumented.
 
 /// The mangled names, without namespace, of the synchronisation classes whose members are precompiled in libstdc++.
-const OF_LIBSTDCXX: [&str; 2] = ["18condition_variable", "6thread"];
-const OF_LIBCXX: [&str; 8] = [
+const LIBSTDCXX_SYNC_CLASSES: [&str; 2] = ["18condition_variable", "6thread"];
+const LIBCXX_SYNC_CLASSES: [&str; 8] = [
     "18condition_variable",
     "6thread",
     "5mutex",
@@ -14,7 +14,7 @@ const OF_LIBCXX: [&str; 8] = [
 ];
 
 /// The start of each member's mangled name, and the POSIX operation that treats its object in the same way.
-const MEMBERS: [(&str, &str); 16] = [
+const POSIX_OPERATION_BY_METHOD: [(&str, &str); 16] = [
     ("C1Ev", "init"),
     ("C2Ev", "init"),
     ("D1Ev", "destroy"),
@@ -33,15 +33,16 @@ const MEMBERS: [(&str, &str); 16] = [
     ("15try_lock_sharedEv", "rdlock"),
 ];
 
-/// The POSIX operation that a function with this symbol stands for.
+/// The POSIX operation (such as `lock` or `destroy`) that corresponds to the member of a C++ synchronisation class with this mangled
+/// symbol.
 pub fn operation(symbol: &str) -> Option<&'static str> {
     let name = symbol.strip_prefix("_ZNSt")?;
     let (name, classes) = match name.strip_prefix("3__1") {
-        Some(name) => (name, &OF_LIBCXX[..]),
-        None => (name, &OF_LIBSTDCXX[..]),
+        Some(name) => (name, &LIBCXX_SYNC_CLASSES[..]),
+        None => (name, &LIBSTDCXX_SYNC_CLASSES[..]),
     };
     let member = classes.iter().find_map(|class| name.strip_prefix(class))?;
-    MEMBERS
+    POSIX_OPERATION_BY_METHOD
         .iter()
         .find(|known| member.starts_with(known.0))
         .map(|known| known.1)

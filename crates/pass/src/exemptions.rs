@@ -24,7 +24,9 @@ unsafe extern "C" {
 pub fn apply(function: Value, watched: &mut Watched) -> bool {
     let before = watched.statements.len();
     if llvm!(dh_is_exempt(function)) != 0 {
-        watched.statements.retain(|statement| !is_own_access(statement));
+        watched
+            .statements
+            .retain(|statement| !is_direct_non_atomic_access(statement));
     }
     watched.statements.len() < before && llvm!(dh_is_exempt_in_library(function)) == 0
 }
@@ -36,16 +38,16 @@ pub fn mark_module(module: LLVMModuleRef) {
     }
 }
 
-fn is_own_access(statement: &Statement) -> bool {
+fn is_direct_non_atomic_access(statement: &Statement) -> bool {
     // A copy of constant size, such as that of a structure, is expanded in place.
     let is_expanded = || {
         matches!(statement.extent, Extent::Bytes(_))
-            && callee(statement.owner).is_some_and(|name| name.starts_with("llvm."))
+            && direct_callee_name(statement.owner).is_some_and(|name| name.starts_with("llvm."))
     };
-    is_plain_access(statement) && (library_function(statement).is_none() || is_expanded())
+    is_non_atomic_access(statement) && (library_function(statement).is_none() || is_expanded())
 }
 
-fn is_plain_access(statement: &Statement) -> bool {
+fn is_non_atomic_access(statement: &Statement) -> bool {
     use SiteKind::{Free, Read, ReadWrite, Write};
     matches!(statement.kind, Read | Write | ReadWrite | Free)
 }
@@ -53,7 +55,7 @@ fn is_plain_access(statement: &Statement) -> bool {
 /// The library function that makes a statement's access, if the program's code does not make it itself.
 pub fn library_function(statement: &Statement) -> Option<String> {
     let call = statement.owner;
-    let name = callee(call).filter(|_| is_plain_access(statement))?;
+    let name = direct_callee_name(call).filter(|_| is_non_atomic_access(statement))?;
     if let Some(intrinsic) = name.strip_prefix("llvm.") {
         let family = intrinsic.split('.').next()?;
         return matches!(family, "memcpy" | "memmove" | "memset").then(|| family.into());
@@ -69,7 +71,7 @@ pub fn library_function(statement: &Statement) -> Option<String> {
     }
 }
 
-fn callee(instruction: Value) -> Option<String> {
+fn direct_callee_name(instruction: Value) -> Option<String> {
     if !matches!(ir::opcode(instruction), LLVMOpcode::LLVMCall | LLVMOpcode::LLVMInvoke) {
         return None;
     }

@@ -7,19 +7,19 @@ use crate::ir::{self, Ir, Value, is_plain_pointer, llvm, operand};
 use crate::measured;
 use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind::{self, Read, ReadWrite, Write};
-use deadheat_wire::format::{self, Argument, Precision};
+use deadheat_wire::format::{self, PrintfArgumentKind, PrintfStringPrecision};
 use deadheat_wire::measure::Measure;
 use llvm_sys::LLVMIntPredicate::LLVMIntEQ;
 use llvm_sys::core::*;
 
 /// An access that a C library function makes through an argument: the argument's index, the kind of access, and the number of bytes.
-type Access = (u32, SiteKind, u64);
+type LibcArgumentAccess = (u32, SiteKind, u64);
 
 /// The special byte count that stands for a whole C string with its terminator.
-const STRING: u64 = 0;
+const SIZE_WHOLE_C_STRING: u64 = 0;
 
 /// The accesses that C library functions make through their arguments. Each row has space-separated function names and their accesses.
-const ACCESSES: &[(&str, &[Access])] = &[
+const LIBC_ARGUMENT_ACCESSES: &[(&str, &[LibcArgumentAccess])] = &[
     ("rand_r", &[(0, ReadWrite, 4)]),
     ("erand48 nrand48 jrand48", &[(0, ReadWrite, 6)]),
     ("drand48_r lrand48_r mrand48_r", &[(0, ReadWrite, 6), (1, Write, 8)]),
@@ -42,9 +42,9 @@ const ACCESSES: &[(&str, &[Access])] = &[
     ("remquo remquof", &[(2, Write, 4)]),
     (
         "getpwnam getpwnam_r getgrnam getgrnam_r gethostbyname getaddrinfo",
-        &[(0, Read, STRING)],
+        &[(0, Read, SIZE_WHOLE_C_STRING)],
     ),
-    ("regcomp regexec strxfrm", &[(1, Read, STRING)]),
+    ("regcomp regexec strxfrm", &[(1, Read, SIZE_WHOLE_C_STRING)]),
     ("fnmatch", &[(0, Read, 1), (1, Read, 1)]),
     ("time asprintf vasprintf", &[(0, Write, 8)]),
     ("timespec_get", &[(0, Write, 16)]),
@@ -60,20 +60,26 @@ const ACCESSES: &[(&str, &[Access])] = &[
     ("wcscat", &[(0, Read, 4)]),
     (
         "__xpg_basename getenv secure_getenv unsetenv perror",
-        &[(0, Read, STRING)],
+        &[(0, Read, SIZE_WHOLE_C_STRING)],
     ),
     ("inet_addr inet_aton", &[(0, Read, 1)]),
     (
         "open creat fopen opendir stat lstat readlink realpath chdir mkdir rmdir unlink",
-        &[(0, Read, STRING)],
+        &[(0, Read, SIZE_WHOLE_C_STRING)],
     ),
-    ("openat fstatat unlinkat mkdirat inet_pton", &[(1, Read, STRING)]),
-    ("setenv rename symlink", &[(0, Read, STRING), (1, Read, STRING)]),
+    (
+        "openat fstatat unlinkat mkdirat inet_pton",
+        &[(1, Read, SIZE_WHOLE_C_STRING)],
+    ),
+    (
+        "setenv rename symlink",
+        &[(0, Read, SIZE_WHOLE_C_STRING), (1, Read, SIZE_WHOLE_C_STRING)],
+    ),
 ];
 
 /// The `printf` family: each function, the index of its format argument, and that index in its `_FORTIFY_SOURCE` variant. Each function
 /// also has a variant for a `va_list`.
-const FORMATS: [(&str, u32, u32); 6] = [
+const PRINTF_FORMAT_ARG_INDICES: [(&str, u32, u32); 6] = [
     ("printf", 0, 1),
     ("fprintf", 1, 2),
     ("dprintf", 1, 2),
@@ -94,28 +100,28 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut V
         let is_null = ir.compare(LLVMIntEQ, pointer, llvm!(LLVMConstNull(ir.ptr)));
         ir.select(is_null, otherwise, value)
     };
-    let listed = ACCESSES
+    let listed = LIBC_ARGUMENT_ACCESSES
         .iter()
         .filter(|(names, _)| names.split(' ').any(|known| known == name));
     for &(number, kind, bytes) in listed.flat_map(|(_, accesses)| *accesses) {
-        if let Some(pointer) = pointer(number).filter(|pointer| !is_constant(*pointer)) {
+        if let Some(pointer) = pointer(number).filter(|pointer| !points_to_constant_data(*pointer)) {
             ir.position(call, call);
             let extent = match bytes {
-                STRING => measured::string(ir, None),
+                SIZE_WHOLE_C_STRING => measured::string(ir, None),
                 _ => Extent::Dynamic(unless_null(pointer, ir.int(bytes), ir.int(0))),
             };
             found.push(Statement::access(call, kind, pointer, extent));
         }
     }
     let (has_list, name) = name.strip_prefix('v').map_or((false, name), |name| (true, name));
-    let Some(&(_, plain, checked)) = FORMATS.iter().find(|(known, ..)| *known == name) else {
+    let Some(&(_, plain, checked)) = PRINTF_FORMAT_ARG_INDICES.iter().find(|(known, ..)| *known == name) else {
         return;
     };
     let position = if is_checked { checked } else { plain };
     let Some(format) = pointer(position) else { return };
     let mut read = |pointer: Value, extent: Extent| found.push(Statement::access(call, Read, pointer, extent));
-    let variable = |number: u32| pointer(position + 1 + number).filter(|string| !is_constant(*string));
-    let is_literal = is_constant(format) && !llvm!(LLVMIsAGlobalVariable(format)).is_null();
+    let variable = |number: u32| pointer(position + 1 + number).filter(|string| !points_to_constant_data(*string));
+    let is_literal = points_to_constant_data(format) && !llvm!(LLVMIsAGlobalVariable(format)).is_null();
     ir.position(call, call);
     read(format, measured::string(ir, None));
     match is_literal.then(|| ir::initial_string(format)).flatten() {
@@ -126,17 +132,17 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut V
                 .for_each(|list| read(list, Extent::Measured(Measure::FormatStrings, ir.address(format))));
         }
         Some(text) => {
-            for (argument, number) in format::arguments(&text).zip(0..) {
-                let (Argument::String(precision), Some(string)) = (argument, variable(number)) else {
+            for (argument, number) in format::printf_argument_kinds(&text).zip(0..) {
+                let (PrintfArgumentKind::String(precision), Some(string)) = (argument, variable(number)) else {
                     continue;
                 };
                 let limit = match precision {
-                    Precision::Unlimited => None,
-                    Precision::Fixed(characters) => Some(ir.int(characters.into())),
-                    Precision::Previous if ir::is_integer(operand(call, position + number), 32) => {
+                    PrintfStringPrecision::Unlimited => None,
+                    PrintfStringPrecision::Fixed(characters) => Some(ir.int(characters.into())),
+                    PrintfStringPrecision::Previous if ir::is_integer(operand(call, position + number), 32) => {
                         Some(ir.widen(operand(call, position + number)))
                     }
-                    Precision::Previous => continue,
+                    PrintfStringPrecision::Previous => continue,
                 };
                 read(string, measured::string(ir, limit));
             }
@@ -146,13 +152,13 @@ pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, found: &mut V
             {
                 read(
                     string,
-                    measured::with_count(ir, Measure::FormatArgument, format, ir.int(number.into())),
+                    measured::extent_from_pointer_and_count(ir, Measure::FormatArgument, format, ir.int(number.into())),
                 );
             }
         }
     }
 }
 
-fn is_constant(pointer: Value) -> bool {
+fn points_to_constant_data(pointer: Value) -> bool {
     llvm!(crate::shim::dh_is_constant_data(pointer)) != 0
 }

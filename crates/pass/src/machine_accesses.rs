@@ -13,13 +13,13 @@ use llvm_sys::LLVMOpcode;
 use llvm_sys::core::*;
 
 /// The maximum distance, in instructions, between an access and the compiler barrier that keeps it in place.
-const MAX_DISTANCE: usize = 8;
+const MAX_INSTRUCTIONS_TO_BARRIER: usize = 8;
 
-/// Adds a second site after each plain access in `statements` that may act as an atomic one on x86-64. `has_assembly` says whether the
-/// module has atomic accesses in assembly.
+/// Adds a second instrumentation site after each non-atomic access in `statements` that may act as an atomic one on x86-64. `has_assembly`
+/// says whether the module has atomic accesses in assembly.
 pub fn add(ir: &Ir, statements: &mut Vec<Statement>, has_assembly: bool) {
     for mut access in std::mem::take(statements) {
-        let Some(order) = order(&access) else {
+        let Some(order) = implied_x86_memory_order(&access) else {
             statements.push(access);
             continue;
         };
@@ -36,7 +36,7 @@ pub fn add(ir: &Ir, statements: &mut Vec<Statement>, has_assembly: bool) {
 }
 
 /// The memory ordering that a plain access has on x86-64, if it is volatile or near a barrier, so that the compiler cannot move it.
-fn order(access: &Statement) -> Option<MemoryOrder> {
+fn implied_x86_memory_order(access: &Statement) -> Option<MemoryOrder> {
     let is_word = matches!(access.extent, Extent::Bytes(1 | 2 | 4 | 8)) && access.flags & FLAG_INEXACT == 0;
     let is_instruction = matches!(ir::opcode(access.owner), LLVMOpcode::LLVMLoad | LLVMOpcode::LLVMStore);
     let (order, step): (_, unsafe extern "C" fn(Value) -> Value) = match access.kind {
@@ -46,11 +46,11 @@ fn order(access: &Statement) -> Option<MemoryOrder> {
         _ => return None,
     };
     let next = |from: &Value| Some(llvm!(step(*from))).filter(|next| !next.is_null());
-    let neighbours = std::iter::successors(next(&access.owner), next).take(MAX_DISTANCE);
-    let is_pinned = || access.flags & FLAG_VOLATILE != 0 || neighbours.into_iter().any(is_barrier);
+    let neighbours = std::iter::successors(next(&access.owner), next).take(MAX_INSTRUCTIONS_TO_BARRIER);
+    let is_pinned = || access.flags & FLAG_VOLATILE != 0 || neighbours.into_iter().any(is_compiler_barrier);
     (is_word && is_instruction && is_pinned()).then_some(order)
 }
 
-fn is_barrier(instruction: Value) -> bool {
+fn is_compiler_barrier(instruction: Value) -> bool {
     ir::opcode(instruction) == LLVMOpcode::LLVMFence || crate::inline_assembly::clobbers_memory(instruction)
 }

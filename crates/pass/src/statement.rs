@@ -23,7 +23,7 @@ pub enum Extent {
     Appended(Value),
     /// As many of `length` bytes as a write to the file descriptor accepts.
     Sent { descriptor: Value, length: Value },
-    /// The bytes that the runtime finds by this rule, with this operand of 64 bits.
+    /// A range whose length the runtime computes by this rule (such as "up to a given byte"), from this 64-bit operand.
     Measured(Measure, Value),
 }
 
@@ -104,7 +104,8 @@ impl Watched {
     }
 }
 
-/// The site after a compare-exchange (instruction or call) that tells whether it succeeded.
+/// Builds the statement that is instrumented after a compare-exchange (instruction or call), and reports to the runtime whether it
+/// succeeded.
 pub fn result_of(attempt: &Statement) -> Option<Statement> {
     let before = llvm!(shim::dh_result_point(attempt.owner));
     (!before.is_null()).then(|| Statement {

@@ -3,52 +3,52 @@
 //! The sites of those accesses lie outside the call, so the pass tells the runtime which stream they belong to.
 
 use crate::ir::{self, Ir, Value, is_plain_pointer, llvm, operand};
-use crate::runtime_calls::WordFunction;
+use crate::runtime_calls::WeakRuntimeFunction;
 use crate::shim;
 use crate::statement::Statement;
 use deadheat_wire::object::{FLAG_STREAM, STANDARD_INPUT, STANDARD_OUTPUT};
 use llvm_sys::core::LLVMBuildFreeze;
 
-enum Stream {
+enum LockedStdioStream {
     Argument(u32),
     /// A standard stream, by the number that stands for it in the runtime.
     Standard(u64),
 }
 
 /// The stream that the stdio function `name` locks. `is_checked` marks its `_FORTIFY_SOURCE` variant.
-fn locked_by(name: &str, is_checked: bool) -> Option<Stream> {
+fn stream_locked_by_function(name: &str, is_checked: bool) -> Option<LockedStdioStream> {
     let name = name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_");
     Some(match name {
-        "gets" | "scanf" => Stream::Standard(STANDARD_INPUT),
-        "puts" | "printf" | "vprintf" => Stream::Standard(STANDARD_OUTPUT),
-        "fscanf" | "fprintf" | "vfprintf" => Stream::Argument(0),
-        "fputs" => Stream::Argument(1),
-        "getline" => Stream::Argument(2),
-        "fgets" => Stream::Argument(2 + u32::from(is_checked)),
-        "getdelim" | "__getdelim" | "fwrite" => Stream::Argument(3),
-        "fread" => Stream::Argument(3 + u32::from(is_checked)),
+        "gets" | "scanf" => LockedStdioStream::Standard(STANDARD_INPUT),
+        "puts" | "printf" | "vprintf" => LockedStdioStream::Standard(STANDARD_OUTPUT),
+        "fscanf" | "fprintf" | "vfprintf" => LockedStdioStream::Argument(0),
+        "fputs" => LockedStdioStream::Argument(1),
+        "getline" => LockedStdioStream::Argument(2),
+        "fgets" => LockedStdioStream::Argument(2 + u32::from(is_checked)),
+        "getdelim" | "__getdelim" | "fwrite" => LockedStdioStream::Argument(3),
+        "fread" => LockedStdioStream::Argument(3 + u32::from(is_checked)),
         _ => return None,
     })
 }
 
 /// If a call locks a stdio stream, flags its accesses, and emits a call before their sites that tells the runtime which stream it is.
 pub fn of_call(ir: &Ir, call: Value, name: &str, is_checked: bool, accesses: &mut [Statement]) {
-    let Some(stream) = locked_by(name, is_checked) else {
+    let Some(stream) = stream_locked_by_function(name, is_checked) else {
         return;
     };
-    if let Stream::Argument(number) = stream
+    if let LockedStdioStream::Argument(number) = stream
         && (number >= ir::argument_count(call) || !is_plain_pointer(operand(call, number)))
     {
         return;
     }
     let name_stream = |before: Value| {
-        let function = WordFunction::declare(ir, "dh_uses_stream");
+        let function = WeakRuntimeFunction::declare_in_module(ir, "dh_uses_stream");
         ir.position(before, call);
         let word = match stream {
-            Stream::Argument(number) => ir.address(operand(call, number)),
-            Stream::Standard(number) => ir.int(number),
+            LockedStdioStream::Argument(number) => ir.address(operand(call, number)),
+            LockedStdioStream::Standard(number) => ir.int(number),
         };
-        function.call(ir, word)
+        function.emit_call(ir, word)
     };
     let shared = accesses
         .iter_mut()

@@ -1,4 +1,5 @@
-//! The sites that let the runtime make a load stale, a store overtake another and a weak compare-exchange fail, and the idioms that are fences.
+//! Adds the instrumentation that lets the runtime simulate weak memory: stale loads, stores placed before newer ones in modification order,
+//! and spurious failures of weak compare-exchanges. Also recognises idioms that act as fences.
 
 use crate::ir::{self, Ir, Value, llvm};
 use crate::statement::{Extent, Statement};
@@ -34,7 +35,8 @@ pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
     });
 }
 
-/// Adds the sites that let the read-modify-writes among a function's statements be made on an old value.
+/// Adds instrumentation around the atomic read-modify-writes among a function's statements, so that the runtime can make them operate on an
+/// older value of their location.
 pub fn around_updates(ir: &Ir, statements: &mut Vec<Statement>) {
     let all = std::mem::take(statements);
     for (at, mut statement) in all.iter().copied().enumerate() {
@@ -45,7 +47,7 @@ pub fn around_updates(ir: &Ir, statements: &mut Vec<Statement>) {
                 LLVMOpcode::LLVMAtomicRMW | LLVMOpcode::LLVMAtomicCmpXchg
             )
             && matches!(statement.extent, Extent::Bytes(1..=8));
-        if !is_update || statement.flags & FLAG_PARKS != 0 || is_full_barrier(&statement, &all[at + 1..]) {
+        if !is_update || statement.flags & FLAG_PARKS != 0 || is_full_barrier_rmw(&statement, &all[at + 1..]) {
             statements.push(statement);
             continue;
         }
@@ -66,14 +68,15 @@ pub fn around_updates(ir: &Ir, statements: &mut Vec<Statement>) {
 }
 
 /// Whether a read-modify-write is a `__sync` builtin or a similar idiom, which is a fence on both of its sides.
-fn is_full_barrier(update: &Statement, later: &[Statement]) -> bool {
+fn is_full_barrier_rmw(update: &Statement, later: &[Statement]) -> bool {
     let is_fence = |statement: &Statement| statement.kind == SiteKind::Fence;
     let next = later.iter().find(|next| next.kind.is_atomic() || is_fence(next));
     is_sc_update(update) && next.is_some_and(|next| is_fence(next) && llvm!(shim::dh_is_thread_fence(next.owner)) == 0)
 }
 
-/// Makes a weak compare-exchange fail if the runtime sets a flag on the stack: it then writes the expected value back and
-/// reports failure. Returns the flag's site and the site of the result, or `None` for a strong one.
+/// Rewrites a weak compare-exchange so that the runtime can make it fail spuriously by setting a flag on the stack: it then writes the
+/// expected value back and reports failure. Returns the statements to instrument for the flag and for the result, or `None` for a strong
+/// compare-exchange.
 pub fn split_weak_exchange(ir: &Ir, attempt: &Statement) -> Option<[Statement; 2]> {
     let exchange = attempt.owner;
     if llvm!(LLVMGetWeak(exchange)) == 0 || llvm!(shim::dh_is_own(attempt.pointer)) != 0 {

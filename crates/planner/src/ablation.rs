@@ -6,13 +6,13 @@
 /// The environment variable that names the rule which is off.
 pub const VARIABLE: &str = "DEADHEAT_INTERNAL_ABLATION";
 
-/// The environment variable by which the corpus asks for each test of a suite to end at its first proof.
+/// The environment variable by which the corpus benchmark asks for each test of a suite to end at its first proven bug.
 pub const FIRST_PROOF_VARIABLE: &str = "DEADHEAT_INTERNAL_FIRST_PROOF";
 
 /// A search or a special rule of the planner that can be turned off to measure its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// Runs that follow a schedule up to an untested edge, and pause there. The other detection schedules remain.
+    /// Runs that replay a schedule up to an untested pair of conflicting operations, and pause there. Other detection runs remain.
     EdgeTests,
     /// Runs that pause threads at a race candidate's accesses, other than those that belong to a proof.
     Directed,
@@ -24,17 +24,17 @@ pub enum Rule {
     StaleReads,
     /// Runs that look for uses of freed blocks.
     FreedUses,
-    /// Tests of the edges between calls of the C library.
+    /// Runs that reverse the order of conflicting C library calls in different threads.
     CallEdges,
     /// Runs in which timers expire early, and signals arrive inside critical sections.
     EarlySignals,
-    /// The separate search of a long test's beginning.
+    /// The separate search that covers only the first part of a long test's execution.
     Beginning,
-    /// Very costly whole runs only test edges, once the test's beginning has been searched.
+    /// Once a long test's first part was searched, very costly full runs are only used to reverse conflicting operations.
     CostlyRuns,
-    /// Ranked pauses (several threads paused at random, and resumed in random order), in the opening runs and in the later ones like them.
+    /// Pausing several threads at random and resuming them in random order, in the initial schedules and in later ones like them.
     RankedPauses,
-    /// The runs that prefer the newest thread.
+    /// The runs that always prefer the most recently created thread.
     Newest,
     /// The schedule whose pauses wait much longer than the first run took.
     LongLag,

@@ -2,29 +2,29 @@
 //!
 //! Each run covers every lock and every wait at once. The schedules differ, since they decide which thread has a signal pending.
 
-use crate::effort::{BATCH, SAMPLE, Settings};
-use crate::item::{Choice, Item, Observation, RandomRun};
+use crate::effort::{BATCH_SIZE, PlannerSettings, SAMPLE_RUNS};
+use crate::item::{ItemResult, RandomRun, RunSchedule, WorkItem};
 use crate::policies::Policies;
-use crate::search::{Context, Search, View};
+use crate::search::{FindingsView, SearchContext, SearchStrategy};
 use deadheat_wire::plan::Policy;
 
 /// The search that makes the runs with early timers and signals, in a program that handles signals.
 #[derive(Debug, Default)]
-pub(crate) struct EarlySignals {
+pub(crate) struct EarlySignalSearch {
     runs: u32,
 }
 
-impl Search for EarlySignals {
-    fn weight(&self, _: &View) -> u64 {
+impl SearchStrategy for EarlySignalSearch {
+    fn budget_weight(&self, _: &FindingsView) -> u64 {
         2
     }
 
-    fn detects(&self) -> bool {
+    fn has_detection_cost(&self) -> bool {
         false
     }
 
-    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
-        let Context { settings, first, .. } = *context;
+    fn next_items(&mut self, context: &SearchContext<'_>) -> Vec<WorkItem> {
+        let SearchContext { settings, first, .. } = *context;
         if !first.handles_signals || context.view.has_failure {
             return Vec::new();
         }
@@ -35,16 +35,16 @@ impl Search for EarlySignals {
                 1 => Policy::Newest,
                 _ => policies.undirected(number),
             };
-            Item::Random(RandomRun {
+            WorkItem::Random(RandomRun {
                 has_early_signals: true,
-                ..RandomRun::new(context.scope, Choice::Policy(policy))
+                ..RandomRun::new(context.scope, RunSchedule::Policy(policy))
             })
         };
-        let wanted = settings.optional(context.allowance.at_most(SAMPLE));
-        (self.runs..wanted.min(self.runs + BATCH)).map(run).collect()
+        let wanted = settings.cap_optional_runs(context.allowance.cap_runs(SAMPLE_RUNS));
+        (self.runs..wanted.min(self.runs + BATCH_SIZE)).map(run).collect()
     }
 
-    fn apply(&mut self, _: &Settings, _: &Item, _: &Observation) {
+    fn apply_result(&mut self, _: &PlannerSettings, _: &WorkItem, _: &ItemResult) {
         self.runs += 1;
     }
 }

@@ -5,46 +5,48 @@
 //! for all others, unless a race is proven. A higher effort goes on from where the normal one is finished.
 
 use crate::ablation::Rule;
-use crate::calls::CallEdges;
-use crate::directed::Directed;
-use crate::early_signals::EarlySignals;
+use crate::calls::LibcCallSearch;
+use crate::directed::DirectedSearch;
+use crate::early_signals::EarlySignalSearch;
 use crate::edge_search::EdgeSearch;
-use crate::effort::{Allowance, BATCH, Effort, SAMPLE, Settings, Tries};
+use crate::effort::{BATCH_SIZE, DirectedLimits, Effort, PlannerSettings, RunBudget, SAMPLE_RUNS};
 use crate::exhaustive::ExhaustiveSearch;
-use crate::freed_uses::FreedUses;
-use crate::item::{Item, Observation, RunEnd, RunSummary, Scope};
-use crate::price::Purse;
-use crate::random_search::RandomSchedules;
-use crate::schedules::Schedule;
-use crate::search::{Allowances, Context, Others, Progress, Search, Traits, View};
-use crate::stale_reads::StaleReads;
-use deadheat_dpor::Explorer;
+use crate::freed_uses::UseAfterFreeSearch;
+use crate::item::{ItemResult, RunEnd, RunSummary, Scope, WorkItem};
+use crate::price::CostBudget;
+use crate::random_search::LazyRandomSearch;
+use crate::schedules::PauseSchedule;
+use crate::search::{
+    FindingsView, HuntProgress, ProgramTraits, RunLimits, SearchContext, SearchStrategy, SharedProgress,
+};
+use crate::stale_reads::StaleReadSearch;
+use deadheat_dpor::DporExplorer;
 use deadheat_model::cost::Cost;
 use std::any::Any;
 use std::collections::VecDeque;
 
-/// The searches that take part, each with the rule that turns it off in an ablation. Of two that are equally due, the earlier goes first.
-fn searches(edges: Option<EdgeSearch>, directed: Directed, reach: Reach) -> Vec<Lane> {
-    let optional = |lane: Lane| (reach == Reach::All).then_some(lane);
+/// Creates the planner's searches, each with the rule that turns it off in an ablation. Of two equally due, the earlier goes first.
+fn create_searches(edges: Option<EdgeSearch>, directed: DirectedSearch, reach: EnabledSearches) -> Vec<SearchSlot> {
+    let optional = |lane: SearchSlot| (reach == EnabledSearches::All).then_some(lane);
     let lanes = [
-        optional(Lane::new(FreedUses::default(), Rule::FreedUses)),
-        edges.map(|edges| Lane::new(edges, None)),
-        Some(Lane::new(directed, Rule::Directed)),
-        optional(Lane::new(ExhaustiveSearch::default(), Rule::Exhaustive)),
-        optional(Lane::new(StaleReads::default(), Rule::StaleReads)),
-        optional(Lane::new(CallEdges::default(), Rule::CallEdges)),
-        optional(Lane::new(EarlySignals::default(), Rule::EarlySignals)),
-        optional(Lane::new(RandomSchedules::default(), Rule::Random)),
+        optional(SearchSlot::new(UseAfterFreeSearch::default(), Rule::FreedUses)),
+        edges.map(|edges| SearchSlot::new(edges, None)),
+        Some(SearchSlot::new(directed, Rule::Directed)),
+        optional(SearchSlot::new(ExhaustiveSearch::default(), Rule::Exhaustive)),
+        optional(SearchSlot::new(StaleReadSearch::default(), Rule::StaleReads)),
+        optional(SearchSlot::new(LibcCallSearch::default(), Rule::CallEdges)),
+        optional(SearchSlot::new(EarlySignalSearch::default(), Rule::EarlySignals)),
+        optional(SearchSlot::new(LazyRandomSearch::default(), Rule::Random)),
     ];
     lanes.into_iter().flatten().collect()
 }
 
 /// Selects the searches that a planner runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum EnabledSearches {
     /// Only runs that are directed at race candidates.
     Candidates,
-    /// Directed runs, and tests of the edges that do not occur in the beginning of a long run.
+    /// Runs directed at race candidates, and tests of the conflicting operations that occur only after the beginning of a long run.
     LateEdges,
     /// All searches take part.
     All,
@@ -52,12 +54,12 @@ pub enum Reach {
 
 /// Work items that do not depend on each other, and so can run in parallel.
 #[derive(Clone, Debug)]
-pub struct Batch {
-    /// The work items, which are all of the same `Item` variant.
-    pub items: Vec<Item>,
+pub struct WorkBatch {
+    /// The work items, which are all of the same `WorkItem` variant.
+    pub items: Vec<WorkItem>,
     /// The cost at which each item's run is aborted, if there is a limit.
     pub limit: Option<Cost>,
-    /// The items are part of proofs, so they are not charged to the search budget.
+    /// Whether the items try to prove race candidates. Such runs are not charged to the search budget.
     pub is_proof: bool,
     /// The items are proofs that cannot change the test's status, so those that prove nothing are charged to the search budget.
     pub is_optional: bool,
@@ -65,18 +67,18 @@ pub struct Batch {
 
 /// One search, with its queued items and the cost and number of the items that it has run.
 #[derive(Debug)]
-struct Lane {
-    search: Box<dyn Search>,
+struct SearchSlot {
+    search: Box<dyn SearchStrategy>,
     rule: Option<Rule>,
     /// The items that the search has produced and the planner has not handed out yet.
-    queue: VecDeque<Item>,
+    queue: VecDeque<WorkItem>,
     spent: Cost,
     items: u32,
 }
 
-impl Lane {
-    fn new(search: impl Search, rule: impl Into<Option<Rule>>) -> Lane {
-        Lane {
+impl SearchSlot {
+    fn new(search: impl SearchStrategy, rule: impl Into<Option<Rule>>) -> SearchSlot {
+        SearchSlot {
             search: Box::new(search),
             rule: rule.into(),
             queue: VecDeque::new(),
@@ -85,44 +87,49 @@ impl Lane {
         }
     }
 
-    fn get<T: Search>(&self) -> Option<&T> {
+    fn downcast<T: SearchStrategy>(&self) -> Option<&T> {
         (&*self.search as &dyn Any).downcast_ref()
     }
 
-    fn get_mut<T: Search>(&mut self) -> Option<&mut T> {
+    fn downcast_mut<T: SearchStrategy>(&mut self) -> Option<&mut T> {
         (&mut *self.search as &mut dyn Any).downcast_mut()
     }
 }
 
 /// The state that the planner shares with every search.
 #[derive(Debug)]
-struct Common {
+struct SharedSearchState {
     /// The hunt's settings, with the effort level that the planner has reached so far.
-    settings: Settings,
-    traits: Traits,
+    settings: PlannerSettings,
+    traits: ProgramTraits,
     scope: Scope,
     first: RunSummary,
-    edge_tests: Vec<Schedule>,
-    recorded: Vec<Schedule>,
+    edge_tests: Vec<PauseSchedule>,
+    recorded: Vec<PauseSchedule>,
 }
 
-impl Common {
-    fn context<'a>(&'a self, view: &'a View, allowance: Allowance, others: Others) -> Context<'a> {
-        Context {
+impl SharedSearchState {
+    fn search_context<'a>(
+        &'a self,
+        view: &'a FindingsView,
+        allowance: RunBudget,
+        others: SharedProgress,
+    ) -> SearchContext<'a> {
+        SearchContext {
             edge_tests: &self.edge_tests,
             recorded: &self.recorded,
             others,
-            ..Context::alone(&self.settings, self.traits, view, (self.scope, &self.first), allowance)
+            ..SearchContext::standalone(&self.settings, self.traits, view, (self.scope, &self.first), allowance)
         }
     }
 
-    /// Keeps a schedule of the edge search for the other searches.
-    fn keep(&mut self, schedule: &Schedule, run: &RunSummary, is_fixed: bool) {
-        let kept = 2 * SAMPLE as usize;
-        if (is_fixed || schedule.tests_edges()) && run.end != RunEnd::Stopped && self.recorded.len() < kept {
-            self.recorded.push(schedule.as_recorded(run));
+    /// Stores a schedule of the edge search (which reverses conflicting operations), so that the other searches can replay it.
+    fn share_schedule(&mut self, schedule: &PauseSchedule, run: &RunSummary, is_fixed: bool) {
+        let kept = 2 * SAMPLE_RUNS as usize;
+        if (is_fixed || schedule.is_edge_test()) && run.end != RunEnd::Stopped && self.recorded.len() < kept {
+            self.recorded.push(schedule.replay_of(run));
         }
-        if schedule.tests_edges() && self.edge_tests.len() < kept {
+        if schedule.is_edge_test() && self.edge_tests.len() < kept {
             self.edge_tests.push(schedule.clone());
         }
     }
@@ -131,40 +138,40 @@ impl Common {
 /// Chooses the runs of a hunt by giving turns to several searches, so that their costs stay in proportion to their weights.
 #[derive(Debug)]
 pub struct Planner {
-    common: Common,
-    reach: Reach,
-    lanes: Vec<Lane>,
-    /// The index in `lanes` of the search whose turn it is.
+    common: SharedSearchState,
+    reach: EnabledSearches,
+    lanes: Vec<SearchSlot>,
+    /// The index in `lanes` of the search that supplied the latest batch of work.
     turn: usize,
     /// The progress of the earlier search that covered only the beginning of a long run.
-    earlier: Progress,
+    earlier: HuntProgress,
     has_searched_edges: bool,
     is_finished: bool,
 }
 
 impl Planner {
-    /// Creates a planner from a scope's first run. For the whole of a long run, `beginning` is the planner that searched its start.
+    /// Creates a planner from the first run of a program or of its start. For a whole long run, `beginning` has searched its start.
     pub fn new(
-        settings: &Settings,
-        reach: Reach,
-        traits: Traits,
+        settings: &PlannerSettings,
+        reach: EnabledSearches,
+        traits: ProgramTraits,
         (scope, first): (Scope, &RunSummary),
         beginning: Option<&Planner>,
     ) -> Planner {
-        let normal = Settings {
+        let normal = PlannerSettings {
             effort: settings.effort.min(Effort::Normal),
             ..settings.clone()
         };
-        let earlier = beginning.and_then(Planner::edges);
-        let edges = || EdgeSearch::new(&normal, scope, first, earlier, reach == Reach::LateEdges);
-        let directed = Directed {
+        let earlier = beginning.and_then(Planner::edge_search);
+        let edges = || EdgeSearch::new(&normal, scope, first, earlier, reach == EnabledSearches::LateEdges);
+        let directed = DirectedSearch {
             settings: settings.clone(),
-            price: first.counts.plain_cost(),
+            run_cost: first.counts.cost_no_detector(),
             tries_singly: false,
         };
         Planner {
-            lanes: searches((reach != Reach::Candidates).then(edges), directed, reach),
-            common: Common {
+            lanes: create_searches((reach != EnabledSearches::Candidates).then(edges), directed, reach),
+            common: SharedSearchState {
                 settings: normal,
                 traits,
                 scope,
@@ -174,115 +181,122 @@ impl Planner {
             },
             reach,
             turn: 0,
-            earlier: beginning.map_or_else(Progress::default, |planner| planner.progress(&View::default())),
+            earlier: beginning.map_or_else(HuntProgress::default, |planner| {
+                planner.progress(&FindingsView::default())
+            }),
             has_searched_edges: false,
             is_finished: false,
         }
     }
 
-    fn edges(&self) -> Option<&EdgeSearch> {
-        self.lanes.iter().find_map(Lane::get)
+    fn edge_search(&self) -> Option<&EdgeSearch> {
+        self.lanes.iter().find_map(SearchSlot::downcast)
     }
 
-    fn directed(&self) -> &Directed {
-        (self.lanes.iter().find_map(Lane::get)).expect("every planner directs runs")
+    fn directed_search(&self) -> &DirectedSearch {
+        (self.lanes.iter().find_map(SearchSlot::downcast)).expect("every planner directs runs")
     }
 
-    fn directed_mut(&mut self) -> &mut Directed {
-        (self.lanes.iter_mut().find_map(Lane::get_mut)).expect("every planner directs runs")
+    fn directed_search_mut(&mut self) -> &mut DirectedSearch {
+        (self.lanes.iter_mut().find_map(SearchSlot::downcast_mut)).expect("every planner directs runs")
     }
 
     /// Continues the exhaustive search of an earlier hunt. `spent` is what that search has cost so far.
-    pub fn resume(&mut self, explorer: Explorer, spent: Cost) {
+    pub fn resume_explorer(&mut self, explorer: DporExplorer, spent: Cost) {
         if let Some(lane) = self
             .lanes
             .iter_mut()
-            .find(|lane| lane.get::<ExhaustiveSearch>().is_some())
+            .find(|lane| lane.downcast::<ExhaustiveSearch>().is_some())
         {
-            (lane.search, lane.spent) = (Box::new(ExhaustiveSearch::resumed(explorer)), spent);
+            (lane.search, lane.spent) = (Box::new(ExhaustiveSearch::from_explorer(explorer)), spent);
         }
     }
 
     /// Takes out the state of the exhaustive search and its cost so far, so that a later hunt can resume it.
-    pub fn take_explorer(&mut self) -> Option<(Explorer, Cost)> {
-        let take = |lane: &mut Lane| Some((lane.get_mut::<ExhaustiveSearch>()?.explorer.take()?, lane.spent));
+    pub fn take_explorer(&mut self) -> Option<(DporExplorer, Cost)> {
+        let take =
+            |lane: &mut SearchSlot| Some((lane.downcast_mut::<ExhaustiveSearch>()?.explorer.take()?, lane.spent));
         self.lanes.iter_mut().find_map(take)
     }
 
     /// How far the exhaustive search has come, if it has begun.
-    pub fn executions(&self) -> Option<deadheat_dpor::Progress> {
-        self.lanes.iter().find_map(Lane::get::<ExhaustiveSearch>)?.progress()
+    pub fn exhaustive_progress(&self) -> Option<deadheat_dpor::Progress> {
+        self.lanes
+            .iter()
+            .find_map(SearchSlot::downcast::<ExhaustiveSearch>)?
+            .progress()
     }
 
-    /// The planner's scope, and the first run made in that scope.
-    pub fn first(&self) -> (Scope, &RunSummary) {
+    /// How much of the program this planner's runs execute (all of it or its beginning), and the first such run.
+    pub fn scope_and_first_run(&self) -> (Scope, &RunSummary) {
         (self.common.scope, &self.common.first)
     }
 
-    /// Whether the work that the effort asks for is done.
+    /// Whether all the runs that the chosen effort level asks for have been made, on the whole program.
     pub fn is_finished(&self) -> bool {
         self.is_finished && self.common.scope == Scope::Whole
     }
 
-    /// Whether the fixed schedules, with which every edge search starts, have run. True if there is no edge search.
-    pub fn has_begun(&self) -> bool {
-        self.edges().is_none_or(EdgeSearch::has_begun)
+    /// Whether the fixed schedules, which open the search that reverses conflicting operations, have run. True without that search.
+    pub fn has_run_initial_set(&self) -> bool {
+        self.edge_search().is_none_or(EdgeSearch::has_run_initial_set)
     }
 
-    /// Whether this planner has an edge search, which runs the fixed schedules and the tests of edges.
+    /// Whether this planner has an edge search, which runs a few fixed schedules and then tries to reverse conflicting operations.
     pub fn has_edge_search(&self) -> bool {
-        self.edges().is_some()
+        self.edge_search().is_some()
     }
 
-    /// Whether runs are left that test edges for the first time.
-    pub fn has_open_edges(&self) -> bool {
-        self.edges().is_some_and(EdgeSearch::has_open_edges)
+    /// Whether runs are left that try for the first time to reverse an edge (two conflicting operations of different threads).
+    pub fn has_untested_edges(&self) -> bool {
+        self.edge_search().is_some_and(EdgeSearch::has_initial_work)
     }
 
     /// The total cost of this planner's searches.
-    pub fn spent(&self) -> Cost {
+    pub fn spent_cost(&self) -> Cost {
         self.lanes.iter().map(|lane| lane.spent).sum()
     }
 
     /// Updates this planner's copy of the progress of `beginning`, the planner that searches the start of the long run.
-    pub fn follow(&mut self, beginning: &Planner) {
-        self.earlier = beginning.progress(&View::default());
+    pub fn copy_progress_from(&mut self, beginning: &Planner) {
+        self.earlier = beginning.progress(&FindingsView::default());
     }
 
     /// The limit on the number of runs that prove and explain findings.
-    pub fn proof_allowance(&self, view: &View) -> Allowance {
+    pub fn proven_race_budget(&self, view: &FindingsView) -> RunBudget {
         match self.common.scope {
-            Scope::Whole => self.directed().proof_allowance(view),
-            _ => self.allowances(view).watching,
+            Scope::Whole => self.directed_search().proven_race_budget(view),
+            _ => self.run_limits(view).watching,
         }
     }
 
-    /// The limits of directed runs.
-    pub fn tries(&self, view: &View) -> Tries {
-        self.directed().tries(view)
+    /// The limits on the runs whose schedule is directed at a race candidate to make it happen.
+    pub fn directed_limits(&self, view: &FindingsView) -> DirectedLimits {
+        self.directed_search().directed_limits(view)
     }
 
-    /// The limit on directed runs at candidates that a hand-off may order. None until the edge search, which resolves most, is done.
-    pub fn hand_off_allowance(&mut self) -> Option<Allowance> {
+    /// The run limit for race candidates that passing an object under a lock may order. None until the edge search has resolved most.
+    pub fn hand_off_race_budget(&mut self) -> Option<RunBudget> {
         self.has_searched_edges |= self
-            .edges()
+            .edge_search()
             .is_none_or(|edges| edges.is_finished(&self.common.settings));
         (self.has_searched_edges && self.common.scope == Scope::Whole)
-            .then(|| self.allowances(&View::default()).directed)
+            .then(|| self.run_limits(&FindingsView::default()).directed)
     }
 
-    fn allowances(&self, view: &View) -> Allowances {
-        let (Common { settings, scope, .. }, directed) = (&self.common, self.directed());
-        let mut others = Others {
+    fn run_limits(&self, view: &FindingsView) -> RunLimits {
+        let (SharedSearchState { settings, scope, .. }, directed) = (&self.common, self.directed_search());
+        let mut others = SharedProgress {
             is_finished: self.is_finished,
-            ..Others::default()
+            ..SharedProgress::default()
         };
-        (self.lanes.iter()).for_each(|lane| lane.search.inform(lane.items, &mut others));
-        let without_edges = |settings: &Settings| match settings.effort == Effort::Quick && !settings.has_fixed_tries {
-            true => Allowance::Limited(1),
-            false => settings.allowance(directed.price),
-        };
-        let (detecting, watching, directed) = match self.edges() {
+        (self.lanes.iter()).for_each(|lane| lane.search.share_progress(lane.items, &mut others));
+        let without_edges =
+            |settings: &PlannerSettings| match settings.effort == Effort::Quick && !settings.has_fixed_tries {
+                true => RunBudget::Limited(1),
+                false => settings.run_budget(directed.run_cost),
+            };
+        let (detecting, watching, directed) = match self.edge_search() {
             None => (
                 without_edges(settings),
                 without_edges(settings),
@@ -291,18 +305,18 @@ impl Planner {
             Some(edges) => {
                 let watching = match scope {
                     // A race that is new to the suite deserves a search for its failures, whatever share of the edges is background.
-                    Scope::Whole if view.races > 0 => settings.allowance(edges.price.1.max(view.proof_cost)),
-                    Scope::Whole => edges.allowance(settings, edges.price.1.max(view.proof_cost)),
-                    _ => edges.allowance(settings, edges.price.1),
+                    Scope::Whole if view.races > 0 => settings.run_budget(edges.price.1.max(view.proof_cost)),
+                    Scope::Whole => edges.run_budget(settings, edges.price.1.max(view.proof_cost)),
+                    _ => edges.run_budget(settings, edges.price.1),
                 };
                 (
-                    edges.allowance(settings, edges.price.0),
+                    edges.run_budget(settings, edges.price.0),
                     watching,
-                    edges.hand_off_allowance(&directed.settings),
+                    edges.directed_run_budget(&directed.settings),
                 )
             }
         };
-        Allowances {
+        RunLimits {
             detecting,
             watching,
             directed,
@@ -312,29 +326,30 @@ impl Planner {
     }
 
     /// Chooses the search that runs next and fills its queue. Returns its index in `lanes`, or `None` if no search has work.
-    fn choose(&mut self, view: &View) -> Option<usize> {
-        let (allowances, has_begun, common) = (self.allowances(view), self.has_begun(), &self.common);
+    fn choose_search(&mut self, view: &FindingsView) -> Option<usize> {
+        let (allowances, has_begun, common) = (self.run_limits(view), self.has_run_initial_set(), &self.common);
         let mut order = Vec::from_iter(self.lanes.iter_mut().enumerate());
-        order.retain(|(_, lane)| lane.rule.is_none_or(|rule| common.settings.uses(rule)));
+        order.retain(|(_, lane)| lane.rule.is_none_or(|rule| common.settings.enables_rule(rule)));
         order.sort_by_cached_key(|(_, lane)| {
-            let time = (lane.spent + common.first.counts.detection_cost()).checked_div(lane.search.weight(view));
+            let time =
+                (lane.spent + common.first.counts.cost_with_detector()).checked_div(lane.search.budget_weight(view));
             (
-                has_begun || lane.get::<EdgeSearch>().is_none(),
+                has_begun || lane.downcast::<EdgeSearch>().is_none(),
                 time.unwrap_or(Cost::MAX),
             )
         });
         order.into_iter().find_map(|(index, lane)| {
             if lane.queue.is_empty() {
-                let context = common.context(view, lane.search.allowance(&allowances), allowances.others);
-                lane.queue = lane.search.next(&context).into();
+                let context = common.search_context(view, lane.search.run_limit(&allowances), allowances.others);
+                lane.queue = lane.search.next_items(&context).into();
             }
             (!lane.queue.is_empty()).then_some(index)
         })
     }
 
-    /// Raises the effort to the requested level, or else marks it as done, which allows extra runs. False if both have happened.
-    fn raise(&mut self) -> bool {
-        let wanted = self.directed().settings.effort;
+    /// Raises the effort level to the requested one, or else marks its work as done, which allows extra runs. False if both have happened.
+    fn raise_effort(&mut self) -> bool {
+        let wanted = self.directed_search().settings.effort;
         if self.common.scope != Scope::Whole || self.common.settings.effort == wanted {
             return !std::mem::replace(&mut self.is_finished, true);
         }
@@ -343,52 +358,52 @@ impl Planner {
     }
 
     /// The next batch; `None` when no work or no budget is left. The results of the last batch must have been applied.
-    pub fn next(&mut self, view: &View, purse: &mut Purse) -> Option<Batch> {
-        if let Some(proofs) = self.proofs(view, purse).filter(|_| self.has_begun()) {
+    pub fn next_batch(&mut self, view: &FindingsView, purse: &mut CostBudget) -> Option<WorkBatch> {
+        if let Some(proofs) = self.proof_batch(view, purse).filter(|_| self.has_run_initial_set()) {
             return Some(proofs);
         }
-        self.directed_mut().tries_singly = purse.left().is_some();
+        self.directed_search_mut().tries_singly = purse.remaining().is_some();
         let turn = loop {
-            match self.choose(view) {
+            match self.choose_search(view) {
                 Some(turn) => break turn,
-                None if purse.is_closed() || self.reach == Reach::LateEdges => {
+                None if purse.is_closed() || self.reach == EnabledSearches::LateEdges => {
                     purse.close();
                     return None;
                 }
-                None if self.raise() => {}
+                None if self.raise_effort() => {}
                 None => return None,
             }
         };
         let all_items: u32 = self.lanes.iter().map(|lane| lane.items).sum();
         let lane = &mut self.lanes[turn];
-        let usual = self.common.first.counts.cost(lane.search.detects());
-        if !purse.affords(lane.spent.checked_div(lane.items.into()).unwrap_or(usual)) {
-            return self.proofs(view, purse);
+        let usual = self.common.first.counts.run_cost(lane.search.has_detection_cost());
+        if !purse.can_afford(lane.spent.checked_div(lane.items.into()).unwrap_or(usual)) {
+            return self.proof_batch(view, purse);
         }
         // With a limit, each run may have all that is left, so they are made one by one. Otherwise turns grow, which keeps many workers busy.
         self.turn = turn;
-        let size = match purse.left() {
+        let size = match purse.remaining() {
             Some(_) => 1,
-            None => lane.queue.len().min(BATCH.max(all_items / BATCH) as usize),
+            None => lane.queue.len().min(BATCH_SIZE.max(all_items / BATCH_SIZE) as usize),
         };
-        Some(Batch {
+        Some(WorkBatch {
             items: lane.queue.drain(..size).collect(),
-            limit: purse.left(),
+            limit: purse.remaining(),
             is_proof: false,
             is_optional: false,
         })
     }
 
-    /// The directed runs that belong to proofs, if any are due.
-    pub fn proofs(&self, view: &View, purse: &Purse) -> Option<Batch> {
+    /// The next batch of runs that are directed at race candidates in order to prove them, if any are due.
+    pub fn proof_batch(&self, view: &FindingsView, purse: &CostBudget) -> Option<WorkBatch> {
         let is_due = self.common.scope == Scope::Whole && !view.open.is_empty();
-        let left = purse.left().filter(|_| view.has_failing_race);
-        let allowances = is_due.then(|| self.allowances(view))?;
-        let context = self.common.context(view, allowances.directed, allowances.others);
-        let mut items = self.directed().proofs(&context, left == Some(0));
+        let left = purse.remaining().filter(|_| view.has_failing_race);
+        let allowances = is_due.then(|| self.run_limits(view))?;
+        let context = self.common.search_context(view, allowances.directed, allowances.others);
+        let mut items = self.directed_search().next_proof_runs(&context, left == Some(0));
         // The purse can refuse only the next batch.
         items.truncate(if left.is_some() { 1 } else { items.len() });
-        (!items.is_empty()).then_some(Batch {
+        (!items.is_empty()).then_some(WorkBatch {
             items,
             limit: None,
             is_proof: true,
@@ -397,35 +412,35 @@ impl Planner {
     }
 
     /// Records the results of the first items of a batch, and charges their cost to the budget.
-    pub fn apply(&mut self, batch: &Batch, results: &[Observation], purse: &mut Purse) {
+    pub fn apply_results(&mut self, batch: &WorkBatch, results: &[ItemResult], purse: &mut CostBudget) {
         if batch.is_optional {
-            purse.pay(results.iter().map(|result| result.cost).sum());
+            purse.charge(results.iter().map(|result| result.cost).sum());
         }
         for (item, result) in batch.items.iter().zip(results).filter(|_| !batch.is_proof) {
-            purse.pay_for(result);
+            purse.charge_item(result);
             if result.run.end == RunEnd::Cut {
                 return;
             }
-            let (has_begun, lane) = (self.has_begun(), &mut self.lanes[self.turn]);
-            let is_fixed = !has_begun || lane.items < crate::schedules::FIXED;
-            lane.search.apply(&self.common.settings, item, result);
+            let (has_begun, lane) = (self.has_run_initial_set(), &mut self.lanes[self.turn]);
+            let is_fixed = !has_begun || lane.items < crate::schedules::FIXED_SCHEDULES;
+            lane.search.apply_result(&self.common.settings, item, result);
             (lane.spent, lane.items) = (lane.spent + result.cost, lane.items + 1);
-            if let (Item::Detect { schedule, .. }, Some(edges)) = (item, lane.get::<EdgeSearch>()) {
-                self.directed_mut().price = edges.price.1;
-                self.common.keep(schedule, &result.run, is_fixed);
+            if let (WorkItem::Detect { schedule, .. }, Some(edges)) = (item, lane.downcast::<EdgeSearch>()) {
+                self.directed_search_mut().run_cost = edges.price.1;
+                self.common.share_schedule(schedule, &result.run, is_fixed);
             }
         }
     }
 
     /// The progress of the hunt, including that of the earlier search of a long run's beginning.
-    pub fn progress(&self, view: &View) -> Progress {
-        let (allowances, mut progress) = (self.allowances(view), self.earlier.clone());
+    pub fn progress(&self, view: &FindingsView) -> HuntProgress {
+        let (allowances, mut progress) = (self.run_limits(view), self.earlier.clone());
         (progress.is_finished, progress.executions) = (self.is_finished(), None);
-        for Lane { search, .. } in &self.lanes {
+        for SearchSlot { search, .. } in &self.lanes {
             search.add_coverage(
                 &self
                     .common
-                    .context(view, search.allowance(&allowances), allowances.others),
+                    .search_context(view, search.run_limit(&allowances), allowances.others),
                 &mut progress,
             );
         }

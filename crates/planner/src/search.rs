@@ -1,63 +1,63 @@
 //! The interface of every search, and what a search may know beside its own state.
 
-use crate::edge_search::EdgeCounts;
-use crate::effort::{Allowance, BATCH, Settings};
-use crate::item::{Item, Observation, RunSummary, Scope};
-use crate::schedules::Schedule;
+use crate::edge_search::EdgeCoverage;
+use crate::effort::{BATCH_SIZE, PlannerSettings, RunBudget};
+use crate::item::{ItemResult, RunSummary, Scope, WorkItem};
+use crate::schedules::PauseSchedule;
 use deadheat_model::cost::Cost;
 use std::any::Any;
 use std::fmt::Debug;
 
 /// A state machine that chooses runs. A new one needs a line in `planner::searches`, and nothing else outside its own file.
-pub trait Search: Any + Debug + Send + Sync {
+pub trait SearchStrategy: Any + Debug + Send + Sync {
     /// The next items, which do not depend on each other. An empty list means that none are due, which may change with the context. The
     /// results of the previous items must have been applied.
-    fn next(&mut self, context: &Context<'_>) -> Vec<Item>;
+    fn next_items(&mut self, context: &SearchContext<'_>) -> Vec<WorkItem>;
 
-    /// Takes in the result of an item. Results must come in the order of their items.
-    fn apply(&mut self, _settings: &Settings, _item: &Item, _result: &Observation) {}
+    /// Records the result of a work item that this search handed out. Results must come in the order of their items.
+    fn apply_result(&mut self, _settings: &PlannerSettings, _item: &WorkItem, _result: &ItemResult) {}
 
-    /// The search's relative share of the cost, set by the bugs that it finds first. With 0, it waits for all other searches.
-    fn weight(&self, view: &View) -> u64;
+    /// This search's relative share of the total cost, tuned by how many bugs it finds first. With 0, it waits for all other searches.
+    fn budget_weight(&self, view: &FindingsView) -> u64;
 
     /// Selects the limit on this search's runs from `of`.
-    fn allowance(&self, of: &Allowances) -> Allowance {
+    fn run_limit(&self, of: &RunLimits) -> RunBudget {
         of.detecting
     }
 
     /// Whether this search's runs cost as much as race detection runs.
-    fn detects(&self) -> bool {
+    fn has_detection_cost(&self) -> bool {
         true
     }
 
     /// Adds to `others` what the other searches should know about this one. `runs` is the number of runs that this search has made.
-    fn inform(&self, _runs: u32, _others: &mut Others) {}
+    fn share_progress(&self, _runs: u32, _others: &mut SharedProgress) {}
 
     /// Adds to `progress` what this search has covered, and what is left of its work.
-    fn add_coverage(&self, _context: &Context<'_>, _progress: &mut Progress) {}
+    fn add_coverage(&self, _context: &SearchContext<'_>, _progress: &mut HuntProgress) {}
 }
 
-/// The weight of a search whose work decides whether the test passes.
+/// The relative share of the budget for a search whose work decides whether the test passes.
 pub(crate) const URGENT_WEIGHT: u64 = 64;
 
 /// The limits on the number of runs. Each search picks the one that fits the cost of its runs.
 #[derive(Clone, Copy, Debug)]
-pub struct Allowances {
+pub struct RunLimits {
     /// The limit on runs with race detection.
-    pub detecting: Allowance,
+    pub detecting: RunBudget,
     /// The limit on runs in which the statements of the proven races are scheduling points.
-    pub watching: Allowance,
+    pub watching: RunBudget,
     /// The limit on runs that are directed at race candidates.
-    pub directed: Allowance,
+    pub directed: RunBudget,
     /// Whether the runs are long, and their beginning has been searched separately.
     pub follows_beginning: bool,
-    /// What the searches have done.
-    pub others: Others,
+    /// The progress that the searches share with each other, such as their number of runs.
+    pub others: SharedProgress,
 }
 
 /// The facts about their progress that the searches share with each other.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Others {
+pub struct SharedProgress {
     /// The number of runs that have varied only the schedule.
     pub runs: u32,
     /// The exhaustive search has made every execution.
@@ -68,11 +68,13 @@ pub struct Others {
     pub is_finished: bool,
 }
 
-impl Others {
+impl SharedProgress {
     /// Reduces a run limit for a search that can only repeat the exhaustive search's executions under other conditions.
-    pub fn repeats(&self, allowance: Allowance) -> Allowance {
+    pub fn cap_by_executions(&self, allowance: RunBudget) -> RunBudget {
         match (allowance, self.executions) {
-            (Allowance::Limited(runs), Some(all)) => Allowance::of((all.max(2) * u64::from(BATCH)).min(runs.into()), 1),
+            (RunBudget::Limited(runs), Some(all)) => {
+                RunBudget::from_cost((all.max(2) * u64::from(BATCH_SIZE)).min(runs.into()), 1)
+            }
             _ => allowance,
         }
     }
@@ -80,19 +82,19 @@ impl Others {
 
 /// How far the searches of a hunt have come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
-    /// All work of the effort is done. The thorough effort may still add random schedules.
+pub struct HuntProgress {
+    /// All work that the effort level asks for is done. The thorough level may still add random schedules.
     pub is_finished: bool,
-    /// Every edge is tested and enough schedules showed nothing new.
+    /// Every edge (pair of conflicting operations) has been tested, and enough consecutive schedules showed nothing new.
     pub has_tested_all: bool,
-    /// Enough schedules showed nothing new, or the effort needs none.
+    /// Enough consecutive schedules found nothing new for the search to count as converged, or the effort level requires none.
     pub is_quiet: bool,
     /// The number of consecutive schedules that showed nothing new.
     pub quiet: u32,
-    /// The number of untested edges: those that no run has reversed or shown to have a forced order.
+    /// The number of edges (pairs of conflicting operations) that no run has reversed or shown to have a forced order.
     pub untested: u32,
-    /// The figures of the edge search.
-    pub edges: EdgeCounts,
+    /// How many edges (conflicting operations of two threads) were seen, reversed, or shown to have a forced order.
+    pub edges: EdgeCoverage,
     /// The search with stale reads still has runs to make.
     pub has_stale_reads_left: bool,
     /// The number of runs made by the search with stale reads.
@@ -105,39 +107,39 @@ pub struct Progress {
     pub random_runs: u32,
 }
 
-/// What a search is given when it has its turn.
+/// The settings, findings and run limit that a search is given when the planner asks it for work.
 #[derive(Clone, Copy, Debug)]
-pub struct Context<'a> {
+pub struct SearchContext<'a> {
     /// The search settings that the user has chosen.
-    pub settings: &'a Settings,
+    pub settings: &'a PlannerSettings,
     /// The properties of the program that decide which searches apply.
-    pub traits: Traits,
+    pub traits: ProgramTraits,
     /// The hunt's candidates and findings so far.
-    pub view: &'a View,
+    pub view: &'a FindingsView,
     /// How much of the program the search's runs execute.
     pub scope: Scope,
-    /// The first run that was made in the search's scope.
+    /// The first run that executed as much of the program as this search's runs do: all of it, or only its beginning.
     pub first: &'a RunSummary,
     /// The limit on the number of runs that the search may make.
-    pub allowance: Allowance,
-    /// The first schedules that tested edges.
-    pub edge_tests: &'a [Schedule],
-    /// The fixed schedules and the first tests of edges, as they were recorded.
-    pub recorded: &'a [Schedule],
-    /// What the searches have done.
-    pub others: Others,
+    pub allowance: RunBudget,
+    /// The first schedules that paused threads to reverse edges (conflicting operations). Other searches reuse them.
+    pub edge_tests: &'a [PauseSchedule],
+    /// Exact replays of the fixed opening schedules, and of the first schedules that tried to reverse conflicting operations.
+    pub recorded: &'a [PauseSchedule],
+    /// The progress that the searches share with each other, such as their number of runs.
+    pub others: SharedProgress,
 }
 
-impl<'a> Context<'a> {
+impl<'a> SearchContext<'a> {
     /// The context of a search that runs without the others.
-    pub fn alone(
-        settings: &'a Settings,
-        traits: Traits,
-        view: &'a View,
+    pub fn standalone(
+        settings: &'a PlannerSettings,
+        traits: ProgramTraits,
+        view: &'a FindingsView,
         (scope, first): (Scope, &'a RunSummary),
-        allowance: Allowance,
-    ) -> Context<'a> {
-        Context {
+        allowance: RunBudget,
+    ) -> SearchContext<'a> {
+        SearchContext {
             settings,
             traits,
             view,
@@ -146,20 +148,20 @@ impl<'a> Context<'a> {
             allowance,
             edge_tests: &[],
             recorded: &[],
-            others: Others::default(),
+            others: SharedProgress::default(),
         }
     }
 
     /// Whether runs without detection may still show a failure that is worth their cost.
-    pub(crate) fn seeks_failures(&self) -> bool {
-        let is_wanted = (self.view.has_passing_run).map_or(self.allowance.runs() > 1, |has_one| !has_one);
+    pub(crate) fn should_seek_failures(&self) -> bool {
+        let is_wanted = (self.view.has_passing_run).map_or(self.allowance.max_runs() > 1, |has_one| !has_one);
         is_wanted && !self.view.has_harmful_race
     }
 }
 
 /// What the first runs have shown about a program.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Traits {
+pub struct ProgramTraits {
     /// The program frees memory.
     pub frees: bool,
     /// The program is small enough for all its statements to be scheduling points.
@@ -172,31 +174,31 @@ pub struct Traits {
     pub can_enumerate: bool,
 }
 
-/// Candidates that share their directed runs, and need more of them.
+/// A group of race candidates that share the runs directed at them, and that needs more such runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct OpenGroup {
+pub struct OpenRaceGroup {
     /// The number of tries (directed runs) that the group has had.
     pub tries: u32,
     /// The group's race is proven, so further directed runs look for failures that it causes.
     pub is_proven: bool,
     /// The group's race is known to cause a failure, or is the first proven race on its object.
     pub is_leading: bool,
-    /// The group's first directed runs count as an attempt at a proof: the first run showed the race, or a run left it unordered.
+    /// The first runs directed at this race count as a proof attempt: the test's first run showed it, or a run left its accesses unordered.
     pub is_urgent: bool,
     /// A run left the group's accesses unordered, so the test cannot pass while the race is unproven.
     pub is_unordered: bool,
-    /// Hunts with other inputs or tests have already tried this group.
+    /// Hunts with other inputs or tests have already directed runs at this group of race candidates.
     pub is_shared: bool,
 }
 
 /// The candidates and findings of a hunt, as far as they change what is worth searching.
 #[derive(Clone, Debug, Default)]
-pub struct View {
-    /// The groups that need directed runs, most promising first.
-    pub open: Vec<OpenGroup>,
-    /// The number of candidates that a run left unordered and that are not proven.
+pub struct FindingsView {
+    /// The groups of race candidates that need more runs directed at them, most promising first.
+    pub open: Vec<OpenRaceGroup>,
+    /// The number of unproven race candidates whose two accesses were not ordered by happens-before in some run.
     pub unproven: usize,
-    /// Detection has listed candidates whose accesses a hand-off under a lock may order.
+    /// Detection has listed race candidates whose accesses may be ordered by passing the object between threads under a lock.
     pub has_hand_offs: bool,
     /// The number of candidate statements that are scheduling points in random runs.
     pub watched_statements: usize,

@@ -1,12 +1,14 @@
 //! The planner against a simulated program and executor.
 
 use deadheat_model::ThreadId;
-use deadheat_model::search::{Edge, Observed, Occurrence, Slice, SliceEnd, Source};
+use deadheat_model::search::{
+    ConflictEdgeSourceStats, Observed, ScheduleTimeSlice, SyncConflictEdge, SyncOperationInstance, TimeSliceEndReason,
+};
 use deadheat_planner::ablation::Rule;
-use deadheat_planner::price::{self, FirstRun, PER_TEST, Pool, SUITE_POOL};
+use deadheat_planner::price::{self, BudgetPool, FirstRunStats, SUITE_POOL_BUDGET, TEST_BUDGET};
 use deadheat_planner::{
-    Cost, Counts, EdgeClass, Effort, Item, Observation, OpenGroup, Origin, Planner, Purse, Reach, RunEnd, Schedule,
-    Scope, Settings, Traits, View,
+    Cost, CostBudget, EdgeCodeKind, EdgePriorityTraits, Effort, EnabledSearches, FindingsView, ItemResult,
+    OpenRaceGroup, PauseSchedule, Planner, PlannerSettings, ProgramTraits, RunCostCounters, RunEnd, Scope, WorkItem,
 };
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
@@ -41,9 +43,9 @@ impl Program {
         }
     }
 
-    fn run(&self, scope: Scope, paused: &[u64]) -> Observation {
+    fn run(&self, scope: Scope, paused: &[u64]) -> ItemResult {
         let bound = scope
-            .apply(Plan::new(Mode::Granules { per_signature: 1 }, Policy::Fifo))
+            .apply_step_limit(Plan::new(Mode::Granules { per_signature: 1 }, Policy::Fifo))
             .extension
             .second
             .max_steps;
@@ -56,8 +58,8 @@ impl Program {
             .unwrap();
         let late = if scope == Scope::Whole { self.late_edges } else { 0 };
         let locations = 1..=last.min(self.edges.0 + self.edges.1) + late;
-        let edge = |location| Edge {
-            source: Occurrence {
+        let edge = |location| SyncConflictEdge {
+            source: SyncOperationInstance {
                 thread: ThreadId(0),
                 point: location,
                 location,
@@ -66,42 +68,42 @@ impl Program {
             reader: ThreadId(1),
             target: 1000 + location,
         };
-        let source = |location| Source {
+        let source = |location| ConflictEdgeSourceStats {
             location,
             occurrences: 1,
             reversed: paused.contains(&location).into(),
             forced: 0,
         };
         let observed = Observed {
-            slices: vec![Slice {
+            slices: vec![ScheduleTimeSlice {
                 thread: ThreadId(0),
                 until: steps,
-                end: SliceEnd::Blocked,
+                end: TimeSliceEndReason::Blocked,
             }],
             edges: locations.clone().map(edge).collect(),
             sources: locations.clone().map(source).collect(),
             reached: true,
             ..Observed::default()
         };
-        let mut result = Observation::default();
+        let mut result = ItemResult::default();
         result.run.end = if steps < self.steps {
             RunEnd::Bounded
         } else {
             RunEnd::Passed
         };
-        result.run.counts = Counts {
+        result.run.counts = RunCostCounters {
             threads: 2,
             steps,
-            ..Counts::default()
+            ..RunCostCounters::default()
         };
-        (result.cost, result.run.thread_steps) = (result.run.counts.detection_cost(), vec![steps]);
+        (result.cost, result.run.thread_steps) = (result.run.counts.cost_with_detector(), vec![steps]);
         result.run.processes = vec![(ProcessName::FIRST, observed)];
         result.run.classes = locations
             .map(|location| {
                 (
                     location,
-                    EdgeClass {
-                        origin: Origin::Program,
+                    EdgePriorityTraits {
+                        origin: EdgeCodeKind::Program,
                         is_release: false,
                         has_changed: self.changed == Some(location),
                     },
@@ -113,8 +115,8 @@ impl Program {
     }
 }
 
-fn paused_by(schedule: &Schedule) -> Vec<u64> {
-    match schedule.apply(&Plan::new(Mode::Schedule, Policy::Fifo)).policy {
+fn paused_by(schedule: &PauseSchedule) -> Vec<u64> {
+    match schedule.apply_to_plan(&Plan::new(Mode::Schedule, Policy::Fifo)).policy {
         Policy::Search(search) => search.reversals.sources,
         _ => Vec::new(),
     }
@@ -123,39 +125,39 @@ fn paused_by(schedule: &Schedule) -> Vec<u64> {
 /// A hunt of one program, with an executor that cuts runs at their limits.
 #[derive(Default)]
 struct Hunt {
-    items: Vec<Item>,
+    items: Vec<WorkItem>,
     paused: BTreeSet<u64>,
-    view: View,
+    view: FindingsView,
     is_proven: bool,
     is_finished: bool,
     untested: u32,
     /// What the executor has counted, without proofs.
     cost: Cost,
-    purse: Purse,
+    purse: CostBudget,
 }
 
 impl Hunt {
-    fn execute(&mut self, program: &Program, item: &Item, limit: Option<Cost>) -> Observation {
+    fn execute(&mut self, program: &Program, item: &WorkItem, limit: Option<Cost>) -> ItemResult {
         let mut result = match item {
-            Item::FreedUses(scope, _) => program.run(*scope, &[]),
-            Item::StaleReads { scope, .. } => {
+            WorkItem::FreedUses(scope, _) => program.run(*scope, &[]),
+            WorkItem::StaleReads { scope, .. } => {
                 let mut result = program.run(*scope, &[]);
                 result.cost *= program.stale_factor;
                 result
             }
-            Item::Random(run) => program.run(run.scope, &[]),
-            Item::Detect { scope, schedule, .. } => {
+            WorkItem::Random(run) => program.run(run.scope, &[]),
+            WorkItem::Detect { scope, schedule, .. } => {
                 self.paused.extend(paused_by(schedule));
                 program.run(*scope, &paused_by(schedule))
             }
-            Item::Try { until, tries, .. } => {
+            WorkItem::Try { until, tries, .. } => {
                 self.is_proven = program.proven_at <= Some(*until);
                 (self.view.open[0].tries, self.view.open[0].is_proven) = (*until, self.is_proven);
                 self.view.open[0].is_leading = self.is_proven;
                 self.view.open.retain(|group| group.tries < tries.max);
                 program.run(Scope::Whole, &[])
             }
-            Item::Execute(_) => unreachable!("the program cannot be enumerated"),
+            WorkItem::Execute(_) => unreachable!("the program cannot be enumerated"),
         };
         if let Some(limit) = limit.filter(|limit| result.cost > *limit) {
             (result.cost, result.run.end) = (limit, RunEnd::Cut);
@@ -171,41 +173,43 @@ fn hunt(program: &Program, effort: Effort, share: Option<Cost>) -> Hunt {
 }
 
 fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share: Option<Cost>) -> Hunt {
-    let settings = Settings {
+    let settings = PlannerSettings {
         effort,
         ablated,
         tries: 20,
         switch: 205,
-        ..Settings::default()
+        ..PlannerSettings::default()
     };
-    let traits = Traits {
+    let traits = ProgramTraits {
         frees: true,
         can_read_stale: true,
-        ..Traits::default()
+        ..ProgramTraits::default()
     };
     let mut hunt = Hunt {
-        purse: Purse::new(share),
+        purse: CostBudget::new(share),
         ..Hunt::default()
     };
-    hunt.view.open.extend(program.proven_at.map(|_| OpenGroup::default()));
-    let is_long = effort != Effort::Quick && program.steps >= Scope::LONG_STEPS;
+    hunt.view
+        .open
+        .extend(program.proven_at.map(|_| OpenRaceGroup::default()));
+    let is_long = effort != Effort::Quick && program.steps >= Scope::LONG_RUN_STEPS;
     let mut earlier = None;
     for scope in is_long.then_some(Scope::Beginning).into_iter().chain([Scope::Whole]) {
         let reach = match effort {
-            Effort::Quick => Reach::Candidates,
-            _ if earlier.is_some() && share.is_some() => Reach::LateEdges,
-            _ => Reach::All,
+            Effort::Quick => EnabledSearches::Candidates,
+            _ if earlier.is_some() && share.is_some() => EnabledSearches::LateEdges,
+            _ => EnabledSearches::All,
         };
         let first = program.run(scope, &[]).run;
         let mut planner = Planner::new(&settings, reach, traits, (scope, &first), earlier.as_ref());
-        while let Some(batch) = planner.next(&hunt.view, &mut hunt.purse) {
+        while let Some(batch) = planner.next_batch(&hunt.view, &mut hunt.purse) {
             let results = Vec::from_iter(batch.items.iter().map(|item| hunt.execute(program, item, batch.limit)));
             hunt.cost += results
                 .iter()
                 .filter(|_| !batch.is_proof)
                 .map(|result| result.cost)
                 .sum::<Cost>();
-            planner.apply(&batch, &results, &mut hunt.purse);
+            planner.apply_results(&batch, &results, &mut hunt.purse);
         }
         let progress = planner.progress(&hunt.view);
         (hunt.is_finished, hunt.untested) = (progress.is_finished, progress.untested);
@@ -214,7 +218,7 @@ fn hunt_without(ablated: Option<Rule>, program: &Program, effort: Effort, share:
     hunt
 }
 
-fn text(items: &[Item]) -> Vec<String> {
+fn text(items: &[WorkItem]) -> Vec<String> {
     items.iter().map(|item| format!("{item:?}")).collect()
 }
 
@@ -246,7 +250,7 @@ fn the_counted_cost_of_a_suite_never_exceeds_its_price() {
     for seed in 0..30 {
         let mut rng = Rng::new(seed);
         let programs = Vec::from_iter((0..1 + rng.bits() % 20).map(|_| Program::random(rng.bits())));
-        let describe = |program: &Program| FirstRun {
+        let describe = |program: &Program| FirstRunStats {
             counts: program.run(Scope::Whole, &[]).run.counts,
             skipped: 0,
             edges: program.edges.0 as u32,
@@ -254,19 +258,19 @@ fn the_counted_cost_of_a_suite_never_exceeds_its_price() {
             has_changed: rng.chance(1, 4),
         };
         let firsts = Vec::from_iter(programs.iter().map(describe));
-        let detection_pass: Cost = firsts.iter().map(|first| first.counts.detection_cost()).sum();
-        let (mut pool, mut cost) = (Pool::new(SUITE_POOL, &firsts), detection_pass);
-        for wave in price::waves(&firsts) {
-            let shares = Vec::from_iter(wave.iter().map(|test| pool.grant(&firsts[*test])));
+        let detection_pass: Cost = firsts.iter().map(|first| first.counts.cost_with_detector()).sum();
+        let (mut pool, mut cost) = (BudgetPool::new(SUITE_POOL_BUDGET, &firsts), detection_pass);
+        for wave in price::batch_tests_by_priority(&firsts) {
+            let shares = Vec::from_iter(wave.iter().map(|test| pool.grant_budget(&firsts[*test])));
             for (test, share) in wave.into_iter().zip(shares) {
-                assert!(share >= firsts[test].own_share());
+                assert!(share >= firsts[test].reserved_budget());
                 let hunt = hunt(&programs[test], Effort::Normal, Some(share));
                 assert!(hunt.is_finished || hunt.purse.is_closed(), "{:?}", programs[test]);
-                pool.take_back(share - hunt.purse.spent());
+                pool.return_unspent(share - hunt.purse.spent_cost());
                 cost += hunt.cost;
             }
         }
-        let price = 2 * detection_pass + PER_TEST * programs.len() as Cost + SUITE_POOL;
+        let price = 2 * detection_pass + TEST_BUDGET * programs.len() as Cost + SUITE_POOL_BUDGET;
         assert!(cost <= price, "seed {seed}: {cost} of {price}");
     }
 }
@@ -296,14 +300,14 @@ fn the_thorough_effort_continues_the_normal_one() {
 fn the_quick_effort_only_tries_its_candidate() {
     for proven_at in [None, Some(1)] {
         let hunt = hunt(&Program { proven_at, ..short(5) }, Effort::Quick, None);
-        assert!(hunt.items.iter().all(|item| matches!(item, Item::Try { .. })));
+        assert!(hunt.items.iter().all(|item| matches!(item, WorkItem::Try { .. })));
         assert_eq!(hunt.is_proven, proven_at.is_some());
     }
 }
 
 #[test]
 fn the_share_of_one_test_suffices_for_many_edges() {
-    let hunt = hunt(&short(300), Effort::Normal, Some(PER_TEST));
+    let hunt = hunt(&short(300), Effort::Normal, Some(TEST_BUDGET));
     assert_eq!((hunt.untested, hunt.paused.len()), (0, 300));
 }
 
@@ -314,10 +318,10 @@ fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
         ..short(8)
     };
     let items = hunt(&program, Effort::Normal, None).items;
-    let count = |wanted: &dyn Fn(&Item) -> bool| items.iter().filter(|item| wanted(item)).count();
-    assert!(count(&|item| matches!(item, Item::StaleReads { scope, .. } if *scope == Scope::Beginning)) >= 24);
-    assert!(count(&|item| matches!(item, Item::Random(run) if run.scope == Scope::Beginning)) >= 16);
-    let is_whole = |item: &Item| matches!(item, Item::Detect { scope, .. } | Item::StaleReads { scope, .. } if *scope == Scope::Whole);
+    let count = |wanted: &dyn Fn(&WorkItem) -> bool| items.iter().filter(|item| wanted(item)).count();
+    assert!(count(&|item| matches!(item, WorkItem::StaleReads { scope, .. } if *scope == Scope::Beginning)) >= 24);
+    assert!(count(&|item| matches!(item, WorkItem::Random(run) if run.scope == Scope::Beginning)) >= 16);
+    let is_whole = |item: &WorkItem| matches!(item, WorkItem::Detect { scope, .. } | WorkItem::StaleReads { scope, .. } if *scope == Scope::Whole);
     assert!(count(&is_whole) <= 6);
 }
 
@@ -332,7 +336,7 @@ fn very_costly_whole_runs_only_test_the_edges_of_later_phases() {
         let hunt = hunt(&program, effort, None);
         assert!(hunt.is_finished && hunt.untested == 0);
         assert!((1..=16).all(|edge| hunt.paused.contains(&edge)));
-        let is_whole = |item: &&Item| matches!(item, Item::Detect { scope, .. } if *scope == Scope::Whole);
+        let is_whole = |item: &&WorkItem| matches!(item, WorkItem::Detect { scope, .. } if *scope == Scope::Whole);
         hunt.items.iter().filter(is_whole).count()
     };
     // One run pauses at the edges of the beginning, and one at the later ones.
@@ -343,8 +347,8 @@ fn very_costly_whole_runs_only_test_the_edges_of_later_phases() {
 #[test]
 fn an_edge_in_a_changed_function_is_the_first_to_have_a_run_of_its_own() {
     let first_single = |changed| {
-        let single = |item: Item| match item {
-            Item::Detect { schedule, .. } => Some(paused_by(&schedule)).filter(|paused| paused.len() == 1),
+        let single = |item: WorkItem| match item {
+            WorkItem::Detect { schedule, .. } => Some(paused_by(&schedule)).filter(|paused| paused.len() == 1),
             _ => None,
         };
         let items = hunt(&Program { changed, ..short(12) }, Effort::Normal, None).items;
@@ -355,25 +359,31 @@ fn an_edge_in_a_changed_function_is_the_first_to_have_a_run_of_its_own() {
 
 #[test]
 fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
-    let (program, view, mut purse) = (short(1), View::default(), Purse::new(None));
-    let traits = Traits {
+    let (program, view, mut purse) = (short(1), FindingsView::default(), CostBudget::new(None));
+    let traits = ProgramTraits {
         can_enumerate: true,
-        ..Traits::default()
+        ..ProgramTraits::default()
     };
     let mut first = program.run(Scope::Whole, &[]).run;
     // The exhaustive search leaves out a program with so many threads.
     first.counts.threads = 20;
-    let mut planner = Planner::new(&Settings::default(), Reach::All, traits, (Scope::Whole, &first), None);
-    while let Some(batch) = planner.next(&view, &mut purse) {
-        let result = |item: &Item| {
-            if let Item::Detect { schedule, .. } = item {
+    let mut planner = Planner::new(
+        &PlannerSettings::default(),
+        EnabledSearches::All,
+        traits,
+        (Scope::Whole, &first),
+        None,
+    );
+    while let Some(batch) = planner.next_batch(&view, &mut purse) {
+        let result = |item: &WorkItem| {
+            if let WorkItem::Detect { schedule, .. } = item {
                 return program.run(Scope::Whole, &paused_by(schedule));
             }
             let mut result = program.run(Scope::Whole, &[]);
             result.run.processes[0].1.reached = false;
             result
         };
-        planner.apply(&batch, &Vec::from_iter(batch.items.iter().map(result)), &mut purse);
+        planner.apply_results(&batch, &Vec::from_iter(batch.items.iter().map(result)), &mut purse);
     }
     let progress = planner.progress(&view);
     assert_eq!((progress.edges.edges, progress.untested), (2, 1));
@@ -382,35 +392,41 @@ fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
 
 /// The candidates, of 50 that never meet, that get tries when each costs a tenth of the share.
 fn tried_in_vain(has_failing_race: bool) -> usize {
-    let settings = Settings {
+    let settings = PlannerSettings {
         tries: 20,
-        ..Settings::default()
+        ..PlannerSettings::default()
     };
     let first = short(1).run(Scope::Whole, &[]).run;
-    let traits = Traits::default();
-    let mut planner = Planner::new(&settings, Reach::Candidates, traits, (Scope::Whole, &first), None);
-    let group = OpenGroup {
+    let traits = ProgramTraits::default();
+    let mut planner = Planner::new(
+        &settings,
+        EnabledSearches::Candidates,
+        traits,
+        (Scope::Whole, &first),
+        None,
+    );
+    let group = OpenRaceGroup {
         is_urgent: true,
-        ..OpenGroup::default()
+        ..OpenRaceGroup::default()
     };
-    let mut view = View {
+    let mut view = FindingsView {
         open: vec![group; 50],
         has_failing_race,
-        ..View::default()
+        ..FindingsView::default()
     };
-    let mut purse = Purse::new(Some(PER_TEST));
-    while let Some(batch) = planner.proofs(&view, &purse) {
+    let mut purse = CostBudget::new(Some(TEST_BUDGET));
+    while let Some(batch) = planner.proof_batch(&view, &purse) {
         let results = Vec::from_iter(batch.items.iter().map(|item| {
-            let Item::Try { group, until, .. } = item else {
+            let WorkItem::Try { group, until, .. } = item else {
                 panic!("{item:?} is no try");
             };
             view.open[*group].tries = *until;
-            Observation {
-                cost: PER_TEST / 10,
-                ..Observation::default()
+            ItemResult {
+                cost: TEST_BUDGET / 10,
+                ..ItemResult::default()
             }
         }));
-        planner.apply(&batch, &results, &mut purse);
+        planner.apply_results(&batch, &results, &mut purse);
     }
     view.open.iter().filter(|group| group.tries > 0).count()
 }
@@ -424,12 +440,12 @@ fn once_a_race_fails_the_test_its_share_limits_the_tries_that_prove_nothing() {
 fn an_ablation_removes_the_runs_of_its_search_and_keeps_the_others() {
     let kinds = |ablated| {
         let items = hunt_without(ablated, &short(9), Effort::Normal, None).items;
-        let has = |test: fn(&Item) -> bool| items.iter().any(test);
+        let has = |test: fn(&WorkItem) -> bool| items.iter().any(test);
         [
-            has(|item| matches!(item, Item::Detect { schedule, .. } if schedule.tests_edges())),
-            has(|item| matches!(item, Item::Random(_))),
-            has(|item| matches!(item, Item::StaleReads { .. })),
-            has(|item| matches!(item, Item::FreedUses(..))),
+            has(|item| matches!(item, WorkItem::Detect { schedule, .. } if schedule.is_edge_test())),
+            has(|item| matches!(item, WorkItem::Random(_))),
+            has(|item| matches!(item, WorkItem::StaleReads { .. })),
+            has(|item| matches!(item, WorkItem::FreedUses(..))),
         ]
     };
     assert_eq!(kinds(None), [true; 4]);

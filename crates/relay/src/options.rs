@@ -13,14 +13,15 @@ pub struct Options {
     pub always_parallel: bool,
     /// Drop the warnings that the filters of the RELAY race detector drop.
     pub relay_filters: bool,
-    /// The maximum number of warnings listed for one object. `None` means two dozen, and one for any two functions.
+    /// The maximum number of warnings listed for one object. `None` means 24, plus the best pair of any two functions that no other warning
+    /// names.
     pub per_object: Option<usize>,
     /// Execute each function symbolically only once and translate the result into each calling context, as is done for a large program.
     pub views: bool,
     /// The locks that annotations in the source name.
     pub declared_locks: DeclaredLocks,
-    /// Facts that hunts have observed in real runs of the program.
-    pub observed: Observed,
+    /// Facts from earlier dynamic testing (hunts) of the program, such as proven races and the targets of indirect calls.
+    pub observed: DynamicObservations,
 }
 
 /// The locks that `guarded_by` annotations name, as the source spells them.
@@ -32,15 +33,16 @@ pub struct DeclaredLocks {
     pub fields: BTreeMap<TagId, String>,
 }
 
-/// What runs of the program have shown. It changes which warnings are confident, and removes none.
+/// What real runs of the program have shown. These facts change which static warnings are marked as probably real, and remove no warning.
 #[derive(Clone, Debug, Default)]
-pub struct Observed {
-    /// Indirect calls, each with a function that it has called.
+pub struct DynamicObservations {
+    /// The indirect call sites seen in real runs, each with a function that it has called.
     pub calls: BTreeSet<(Site, FunctionId)>,
-    /// The start functions of threads, each with the largest number of its threads that one finding shows.
+    /// The thread start functions seen in real runs, each with the largest number of its threads that appear in one finding.
     pub threads: BTreeMap<FunctionId, usize>,
-    /// Proven races: the instructions of each side.
+    /// The races that real runs have proven. Each has the instructions of its two accesses.
     pub proven: Vec<[Vec<Site>; 2]>,
-    /// The pairs of accesses that stayed ordered when a hunt tested the hand-off between them, as the instructions of each side.
+    /// The pairs of accesses that stayed ordered when real runs tried to reverse the synchronisation between them. Each has the
+    /// instructions of its two accesses.
     pub ordered: Vec<[Vec<Site>; 2]>,
 }

@@ -1,42 +1,42 @@
-//! What a run says about the findings of its baseline.
+//! What a run says about each finding of its baseline, an earlier report whose findings are accepted as known.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What became of one finding of the baseline.
+/// One finding of the baseline (an earlier report of accepted findings), and whether this run found it again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Accepted {
-    /// Its id in the baseline.
+    /// The id that the finding has in the baseline report.
     pub id: String,
-    /// Its cause in the baseline; its fingerprint if the baseline has no causes.
+    /// The key of the finding's root cause in the baseline report, or its fingerprint if that report has no such keys.
     pub cause: String,
-    /// The finding in one line, with the places that it had in the baseline.
+    /// A one-line description of the finding, with the source locations that it had in the baseline report.
     pub summary: String,
-    /// What this run says about it.
+    /// Whether this run found the accepted finding again, showed it to be fixed, or could not check it.
     pub status: Status,
-    /// The commands that showed it and have not been hunted completely.
+    /// The commands that showed the finding in the baseline report and that this run has not tested completely.
     #[serde(skip)]
     pub unchecked: BTreeSet<String>,
 }
 
-/// What a run says about a finding of the baseline.
+/// Whether a run found again, or showed to be fixed, a finding of the baseline (an earlier report of accepted findings).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// It was not found, and every program and input that had shown it was hunted completely.
+    /// The finding was not found again, although every program and input that had shown it was tested completely.
     Fixed,
-    /// It was not found, but its program and input were not hunted completely.
+    /// The finding was not found again, but the program and input that had shown it were not tested completely.
     NotChecked,
-    /// It is still a candidate but was not proven again, or it is suppressed.
+    /// The finding is still a candidate but was not proven again, or it is suppressed.
     NotProven,
-    /// It was found again.
+    /// The finding of the baseline report was found again.
     Known,
 }
 
-/// Combines what two sessions say about the findings of a baseline.
-pub(crate) fn merge(all: &mut Vec<Accepted>, later: Vec<Accepted>) {
+/// Merges into `all` what a later session says about the findings of a baseline (an earlier report of accepted findings).
+pub(crate) fn merge_baseline_statuses(all: &mut Vec<Accepted>, later: Vec<Accepted>) {
     for accepted in later {
         let Some(known) = all.iter_mut().find(|known| known.cause == accepted.cause) else {
             all.push(accepted);

@@ -11,15 +11,15 @@ use serde::Deserialize;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-/// The findings of an earlier report.
+/// The findings of an earlier report, given with `--baseline`. They are accepted as known, so only new findings are listed.
 #[derive(Clone, Debug, Default)]
 pub struct Baseline {
     entries: Vec<Finding>,
-    /// For each entry, the commands that showed it; empty if they are not known.
+    /// For each finding in `entries`, the commands that showed it; empty if they are not known.
     commands: Vec<BTreeSet<String>>,
-    /// The strongest verdict of each cause.
+    /// For each root cause in the baseline report, the strongest verdict among its findings.
     verdicts: HashMap<String, Verdict>,
-    /// Entries by each of their [`lookup_keys`].
+    /// The indices in `entries` of the findings, under each of their [`lookup_keys`].
     index: HashMap<String, Vec<usize>>,
 }
 
@@ -34,9 +34,9 @@ pub enum BaselineError {
     Format(PathBuf, serde_json::Error),
 }
 
-/// The part of a report that a baseline needs.
+/// The part of a saved JSON report that is read when the report is used as a baseline of accepted findings.
 #[derive(Deserialize)]
-struct Saved {
+struct SavedBaselineReport {
     program: crate::document::Program,
     findings: Vec<Finding>,
 }
@@ -50,21 +50,23 @@ impl Baseline {
 
     /// Parses the text of a baseline file: one JSON report, or several in a row.
     pub fn parse(text: &str) -> serde_json::Result<Baseline> {
-        let mut reports = serde_json::Deserializer::from_slice(text.as_bytes()).into_iter::<Saved>();
+        let mut reports = serde_json::Deserializer::from_slice(text.as_bytes()).into_iter::<SavedBaselineReport>();
         // An empty file is what a failed job leaves behind; parsing it alone gives the error.
         let first = reports
             .next()
             .unwrap_or_else(|| serde_json::from_slice(text.as_bytes()));
         let mut baseline = Baseline::default();
         for report in std::iter::once(first).chain(reports) {
-            let Saved { program, findings } = report?;
+            let SavedBaselineReport { program, findings } = report?;
             let command = cause::command(&program.file, &program.args, &[]);
-            findings.into_iter().for_each(|entry| baseline.add(entry, &command));
+            findings
+                .into_iter()
+                .for_each(|entry| baseline.add_finding(entry, &command));
         }
         Ok(baseline)
     }
 
-    fn add(&mut self, mut entry: Finding, command_of_report: &str) {
+    fn add_finding(&mut self, mut entry: Finding, command_of_report: &str) {
         if entry.cause.is_empty() {
             entry.cause.clone_from(&entry.fingerprint);
         }
@@ -81,8 +83,8 @@ impl Baseline {
         self.entries.push(entry);
     }
 
-    /// The baseline entries that show the same bug as `entry`.
-    fn matches<'a>(&'a self, entry: &'a Finding) -> impl Iterator<Item = &'a Finding> {
+    /// The findings of the baseline report that show the same bug as `entry`.
+    fn findings_of_same_bug<'a>(&'a self, entry: &'a Finding) -> impl Iterator<Item = &'a Finding> {
         let numbers: BTreeSet<usize> = lookup_keys(entry)
             .filter_map(|key| self.index.get(key))
             .flatten()
@@ -90,15 +92,15 @@ impl Baseline {
             .collect();
         let candidates = numbers.into_iter().map(|number| &self.entries[number]);
         let assumptions = self.entries.iter().take_while(|_| entry.needs_stall_ms.is_some());
-        let assumptions = assumptions.filter(|known| is_assumption_of(known, entry));
+        let assumptions = assumptions.filter(|known| is_timing_finding_at_same_check(known, entry));
         candidates
             .filter(|known| cause::is_same_bug(known, entry))
             .chain(assumptions)
     }
 
-    /// Compares a group of findings with the baseline. Returns the baseline's causes that accept the group, and the group's entries that
-    /// still count as new.
-    fn judge<'a>(&'a self, group: &Group<'a>) -> (BTreeSet<&'a str>, Vec<&'a Finding>) {
+    /// Compares a group of findings that have one root cause with the baseline report. Returns the keys of the baseline's causes that cover
+    /// the group, and the group's findings that still count as new.
+    fn accepting_causes_and_new_findings<'a>(&'a self, group: &Group<'a>) -> (BTreeSet<&'a str>, Vec<&'a Finding>) {
         let verdict = group.main().verdict;
         let is_proven = verdict > Verdict::Suspected;
         let deciding = || {
@@ -109,7 +111,7 @@ impl Baseline {
                 .filter(|entry| !is_proven || entry.verdict > Verdict::Suspected)
         };
         let matched = deciding()
-            .flat_map(|entry| self.matches(entry))
+            .flat_map(|entry| self.findings_of_same_bug(entry))
             .map(|known| known.cause.as_str());
         // A candidate of the baseline does not accept the proof that it is real, nor does a timing assumption accept a bug that needs no stall.
         let needs_stall = deciding().all(|entry| entry.needs_stall_ms.is_some());
@@ -122,16 +124,16 @@ impl Baseline {
         }
         let known = causes.iter().filter_map(|cause| self.index.get(*cause)).flatten();
         let known: Vec<&Finding> = known.map(|number| &self.entries[*number]).collect();
-        let is_new = |entry: &&Finding| is_proven && adds_variable(entry, &known);
+        let is_new = |entry: &&Finding| is_proven && has_new_variable_and_site(entry, &known);
         let new = deciding().filter(is_new).collect();
         (causes, new)
     }
 
-    /// The entries that the baseline does not accept. Their causes must be assigned.
-    pub fn new_entries<'a>(&'a self, entries: &'a [Finding]) -> Vec<&'a Finding> {
+    /// The findings among `entries` that the baseline report does not cover. Each must already have its root cause assigned.
+    pub fn new_findings<'a>(&'a self, entries: &'a [Finding]) -> Vec<&'a Finding> {
         cause::grouped(entries)
             .iter()
-            .flat_map(|group| self.judge(group).1)
+            .flat_map(|group| self.accepting_causes_and_new_findings(group).1)
             .collect()
     }
 
@@ -140,10 +142,10 @@ impl Baseline {
         let mut seen: HashMap<String, Status> = HashMap::new();
         let mut new = HashSet::new();
         for group in report.groups() {
-            let (causes, entries) = self.judge(&group);
+            let (causes, entries) = self.accepting_causes_and_new_findings(&group);
             new.extend(entries.into_iter().map(|entry| entry.fingerprint.clone()));
             for entry in &group.entries {
-                for known in self.matches(entry) {
+                for known in self.findings_of_same_bug(entry) {
                     seen.entry(known.cause.clone()).or_insert(Status::NotProven);
                 }
             }
@@ -191,8 +193,8 @@ impl Baseline {
     }
 }
 
-/// Whether `known` is a timing assumption at the check that fails in the run of a bug.
-fn is_assumption_of(known: &Finding, bug: &Finding) -> bool {
+/// Whether `known` is a timing assumption (a failure that needs a long stall of a thread) at the same check that fails in the run of `bug`.
+fn is_timing_finding_at_same_check(known: &Finding, bug: &Finding) -> bool {
     let failure = |finding: &Finding| finding.origin.as_ref()?.failure.clone();
     let is_printed = |message: &str| bug.output.iter().any(|line| line.contains(message));
     let message = known
@@ -206,7 +208,7 @@ fn is_assumption_of(known: &Finding, bug: &Finding) -> bool {
 
 /// Whether a race involves both a variable and a statement that the baseline's entries for its group do not have. Grouping may join a new
 /// bug to a known one in the same function, and must not hide it.
-fn adds_variable(entry: &Finding, known: &[&Finding]) -> bool {
+fn has_new_variable_and_site(entry: &Finding, known: &[&Finding]) -> bool {
     let known_sites = || {
         known
             .iter()
@@ -219,10 +221,10 @@ fn adds_variable(entry: &Finding, known: &[&Finding]) -> bool {
         && known
             .iter()
             .all(|known| known.origin.is_some() || !cause::has_same_origin(known, entry))
-        && sites.any(|site| !known_sites().any(|known| known.matches(site)))
+        && sites.any(|site| !known_sites().any(|known| known.is_same_site(site)))
 }
 
-/// The keys under which a finding is indexed. Two entries of one bug have at least one key in common.
+/// The keys under which a finding is indexed in a baseline. Two findings of the same bug have at least one key in common.
 fn lookup_keys(entry: &Finding) -> impl Iterator<Item = &str> {
     let family = entry
         .fingerprint
@@ -235,14 +237,15 @@ fn lookup_keys(entry: &Finding) -> impl Iterator<Item = &str> {
     of_origin.chain([&entry.cause]).map(String::as_str).chain([family])
 }
 
-/// The lines about the baseline in a report's summary; none without a baseline.
+/// The summary lines that count a report's findings as new, known or fixed compared with the `--baseline` report. Empty without that
+/// option.
 pub fn lines(report: &Report) -> Vec<String> {
     let Some(accepted) = &report.stats.baseline else {
         return Vec::new();
     };
     let with = |status| accepted.iter().filter(move |accepted| accepted.status == status);
     let (new, known, fixed) = (
-        report.count(Verdict::Real) + report.count_observed(),
+        report.count(Verdict::Real) + report.count_unproven_failing_causes(),
         with(Status::Known).count(),
         with(Status::Fixed).count(),
     );

@@ -31,8 +31,8 @@ impl Call {
         let callee = inside.last().filter(|frame| !is_atomic_operation(frame));
         Some(Call {
             at: stack[index].clone(),
-            callee: callee.map(|frame| names::library_function(&frame.function)),
-            effect: callee.and_then(|callee| effect(callee, inside)),
+            callee: callee.map(|frame| names::short_library_function_name(&frame.function)),
+            effect: callee.and_then(|callee| lock_effect_of_callee(callee, inside)),
             is_wrapper: index > innermost,
         })
     }
@@ -44,8 +44,8 @@ pub fn is_statement(frame: &Frame) -> bool {
 }
 
 /// The lower-case words of a function's own name: `try` and `lock` of `Mutex::TryLock`.
-fn words(frame: &Frame) -> Vec<String> {
-    let name = names::library_function(&frame.function);
+fn function_name_words(frame: &Frame) -> Vec<String> {
+    let name = names::short_library_function_name(&frame.function);
     let mut words = vec![String::new()];
     for c in name.rsplit("::").next().unwrap_or_default().chars() {
         if !c.is_alphabetic() || c.is_uppercase() {
@@ -60,19 +60,26 @@ fn words(frame: &Frame) -> Vec<String> {
 }
 
 fn is_lock_wrapper(frame: &Frame) -> bool {
-    const WORDS: [&str; 10] = [
+    const LOCK_FUNCTION_WORDS: [&str; 10] = [
         "lock", "unlock", "rdlock", "wrlock", "trylock", "spinlock", "locker", "guard", "enter", "leave",
     ];
-    let words = words(frame);
+    let words = function_name_words(frame);
     let does_more = words
         .iter()
         .any(|word| ["under", "with", "without", "no"].contains(&word.as_str()));
-    !does_more && words.last().is_some_and(|word| WORDS.contains(&word.as_str()))
+    !does_more
+        && words
+            .last()
+            .is_some_and(|word| LOCK_FUNCTION_WORDS.contains(&word.as_str()))
 }
 
-fn effect(callee: &Frame, inside: &[Frame]) -> Option<Effect> {
-    let has = |frame: &Frame, any: &[&str]| words(frame).iter().any(|word| any.contains(&word.as_str()));
-    let name = names::library_function(&callee.function);
+fn lock_effect_of_callee(callee: &Frame, inside: &[Frame]) -> Option<Effect> {
+    let has = |frame: &Frame, any: &[&str]| {
+        function_name_words(frame)
+            .iter()
+            .any(|word| any.contains(&word.as_str()))
+    };
+    let name = names::short_library_function_name(&callee.function);
     if has(callee, &["drop"]) || name.contains('~') {
         let unlocks = callee.function.contains("Guard") || inside.iter().any(|frame| has(frame, &["unlock"]));
         return unlocks.then_some(Effect::Unlocks);

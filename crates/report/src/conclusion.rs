@@ -14,7 +14,7 @@ use deadheat_model::Verdict;
 
 /// The result of a whole command, which is the beginning of its last line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Overall {
+pub enum OverallResult {
     /// No bug was found in the schedules that were tried.
     Passed,
     /// A bug was found, or a test fails by itself.
@@ -23,13 +23,13 @@ pub enum Overall {
     NotFullyChecked,
 }
 
-impl Overall {
-    /// The words for this result.
-    pub fn words(self) -> &'static str {
+impl OverallResult {
+    /// The text with which the report's last line begins, such as "passed" or "failed".
+    pub fn label(self) -> &'static str {
         match self {
-            Overall::Passed => "passed",
-            Overall::Failed => "failed",
-            Overall::NotFullyChecked => "not fully checked",
+            OverallResult::Passed => "passed",
+            OverallResult::Failed => "failed",
+            OverallResult::NotFullyChecked => "not fully checked",
         }
     }
 }
@@ -37,11 +37,11 @@ impl Overall {
 /// The end of the report of a command that searches for bugs.
 #[derive(Clone, Debug)]
 pub struct Conclusion {
-    /// The result.
-    pub overall: Overall,
-    /// The lines before the last one.
+    /// Whether the command passed, failed, or could not check everything.
+    pub overall: OverallResult,
+    /// The lines printed before the report's last line: notes on the search, and each part of the job that could not be checked.
     pub details: Vec<String>,
-    /// The last line.
+    /// The last line of the report: the result, what was found, and what to do next.
     pub line: String,
 }
 
@@ -52,9 +52,9 @@ impl Conclusion {
         if !stats.complete.get() && stats.remaining.is_empty() && !report.tests.iter().any(|test| test.threaded) {
             return None;
         }
-        let overall = overall(report, options);
+        let overall = overall_result(report, options);
         let text = match overall {
-            Overall::Failed => failure(report, options),
+            OverallResult::Failed => failure_summary(report, options),
             _ if stats.runs == 0 && stats.remaining.contains(&Remaining::Error) && report.findings.is_empty() => {
                 "deadheat tested nothing. To go on, correct the error.".into()
             }
@@ -64,42 +64,46 @@ impl Conclusion {
                 let mut all = stats.clone();
                 all.schedules += if stats.schedules > 0 { alone.count() as u32 } else { 0 };
                 let new = if stats.baseline.is_some() { "new " } else { "" };
-                format!("deadheat found no {new}bug{}", depth(&all))
+                format!("deadheat found no {new}bug{}", describe_search_extent(&all))
             }
         };
         Some(Conclusion {
             overall,
-            details: details(stats, options.verbose),
-            line: crate::reading::printable(&format!("{}: {text}", overall.words())),
+            details: detail_lines(stats, options.verbose),
+            line: crate::reading::printable(&format!("{}: {text}", overall.label())),
         })
     }
 }
 
-fn overall(report: &Report, options: &Options) -> Overall {
+fn overall_result(report: &Report, options: &Options) -> OverallResult {
     let stats = &report.stats;
     let threshold = options.fail_on.unwrap_or(exit::Threshold(Verdict::Real, false));
     let has_bug = report.count(Verdict::Real) > 0 || threshold.status(report, false) == exit::FOUND;
     let status = exit::if_complete(exit::NOTHING, stats.complete.get(), options.require_complete);
     let is_too_shallow = exit::if_exhaustive(status, stats, options.require_exhaustive) != exit::NOTHING;
     let has_error = options.trouble.is_some() || matches!(stats.stopped, Some(Stop::Trouble(_)));
-    let has_gap = !stats.remaining.iter().all(Remaining::is_further_search)
+    let has_gap = !stats.remaining.iter().all(Remaining::only_needs_longer_search)
         || report.tests.iter().any(TestResult::could_not_be_checked);
     match () {
-        () if has_bug || report.tests.iter().any(TestResult::fails_by_itself) => Overall::Failed,
-        () if is_too_shallow || has_error || has_gap => Overall::NotFullyChecked,
-        () => Overall::Passed,
+        () if has_bug || report.tests.iter().any(TestResult::fails_in_default_schedule) => OverallResult::Failed,
+        () if is_too_shallow || has_error || has_gap => OverallResult::NotFullyChecked,
+        () => OverallResult::Passed,
     }
 }
 
 /// Says why the command has failed, and what to fix first.
-fn failure(report: &Report, options: &Options) -> String {
+fn failure_summary(report: &Report, options: &Options) -> String {
     let bugs = cause::grouped(
         report
             .findings
             .iter()
             .filter(|finding| finding.verdict >= Verdict::Real),
     );
-    let failing = report.tests.iter().filter(|test| test.fails_by_itself()).count();
+    let failing = report
+        .tests
+        .iter()
+        .filter(|test| test.fails_in_default_schedule())
+        .count();
     if let Some(first) = bugs.first().map(Group::main) {
         let noun = if report.stats.baseline.is_some() {
             "new bug"
@@ -107,7 +111,7 @@ fn failure(report: &Report, options: &Options) -> String {
             "bug"
         };
         let (id, store) = (&first.id, &options.store);
-        let check = match options.is_stored(id) && first.replay.is_some() {
+        let check = match options.is_finding_stored(id) && first.replay.is_some() {
             true => format!("check the fix with `deadheat verify {store}{id}`"),
             false => "run this command again".into(),
         };
@@ -116,7 +120,7 @@ fn failure(report: &Report, options: &Options) -> String {
             count(bugs.len() as u64, noun)
         );
     }
-    match (report.count_observed(), failing) {
+    match (report.count_unproven_failing_causes(), failing) {
         (0, 0) => "`--fail-on` counts the findings above. Fix or suppress them, and run this command again.".into(),
         (0, 1) => "1 test fails without any change to its schedule. Fix it, or skip it in deadheat.toml.".into(),
         (0, _) => format!(
@@ -130,12 +134,12 @@ fn failure(report: &Report, options: &Options) -> String {
 }
 
 /// Continues a sentence such as "deadheat found no bug" with what was tried, and adds what to do next.
-pub fn depth(stats: &Stats) -> String {
+pub fn describe_search_extent(stats: &Stats) -> String {
     if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
-        return format!(" in {}.", executions.all());
+        return format!(" in {}.", executions.describe_full_coverage());
     }
     let schedules = (stats.schedules > 0).then(|| count(stats.schedules.into(), "schedule"));
-    let tried = stats.scenarios.map(|scenarios| scenarios.words()).or(schedules);
+    let tried = stats.scenarios.map(|scenarios| scenarios.summary_text()).or(schedules);
     let mut text = tried.map(|tried| format!(" in {tried}")).unwrap_or_default();
     if let Some(inputs) = stats.inputs {
         text += &format!(" of {} out of {}", count(inputs.hunted.into(), "input"), inputs.known);
@@ -146,13 +150,13 @@ pub fn depth(stats: &Stats) -> String {
     }
     let further = |step: &str| format!("{text}. To try more, {step}.");
     // A longer search would not close a gap, so the advice for a gap comes first.
-    let gap = stats.remaining.iter().find(|reason| !reason.is_further_search());
+    let gap = stats.remaining.iter().find(|reason| !reason.only_needs_longer_search());
     match (gap, stats.remaining.first()) {
-        (Some(gap), _) => format!("{text}. To go on, {}.", verdict::next_step(*gap, stats)),
+        (Some(gap), _) => format!("{text}. To go on, {}.", verdict::advice_for_remaining_work(*gap, stats)),
         (_, Some(_)) if stats.checked => further("pass a `--budget` for each test, such as `--budget 30s`"),
         (_, Some(rest)) => format!(
             "{text}, and stopped early. To try more, {}.",
-            verdict::next_step(*rest, stats)
+            verdict::advice_for_remaining_work(*rest, stats)
         ),
         _ if stats.scenarios.is_some() => format!("{text}. Other scenarios were not tried."),
         _ if stats.effort == Some(Effort::Quick) => further("leave out `--effort quick`"),
@@ -161,36 +165,39 @@ pub fn depth(stats: &Stats) -> String {
     }
 }
 
-fn details(stats: &Stats, verbose: bool) -> Vec<String> {
+fn detail_lines(stats: &Stats, verbose: bool) -> Vec<String> {
     let mut lines = Vec::new();
     if verbose && stats.schedules > 0 {
-        let price = stats.price.map(|price| format!("; {}", price.words()));
+        let price = stats.price.map(|price| format!("; {}", price.summary_text()));
         lines.push(format!(
             "searched: {}{}",
-            verdict::coverage(stats),
+            verdict::describe_search_coverage(stats),
             price.unwrap_or_default()
         ));
     } else if !stats.exhaustive {
         lines.extend(
             stats
                 .executions
-                .and_then(|made| made.some())
+                .and_then(|made| made.describe_partial_coverage())
                 .map(|some| format!("note: {some}")),
         );
     }
-    let disabled = crate::unproven::disabled_sentences(&stats.disabled);
+    let disabled = crate::unproven::describe_disabled_searches(&stats.disabled);
     lines.extend((!disabled.is_empty() && !stats.exhaustive).then(|| format!("note:{disabled}")));
     for reason in stats
         .remaining
         .iter()
-        .filter(|reason| verbose || !reason.is_further_search())
+        .filter(|reason| verbose || !reason.only_needs_longer_search())
     {
         let left = match *reason {
             // Only a suite has this reason without having inputs.
             Remaining::InputsNotHunted { count: tests } if stats.inputs.is_none() => count(tests.into(), "test"),
             reason => verdict::left(&[reason]),
         };
-        lines.push(format!("not checked: {left}; {}", verdict::next_step(*reason, stats)));
+        lines.push(format!(
+            "not checked: {left}; {}",
+            verdict::advice_for_remaining_work(*reason, stats)
+        ));
     }
     lines
 }

@@ -10,33 +10,33 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 /// The lines that access shared memory or synchronise, by the paths of their files.
-pub type Files = BTreeMap<String, BTreeMap<u32, Line>>;
+pub type Files = BTreeMap<String, BTreeMap<u32, LineCoverage>>;
 
-/// What the measured runs did at one line.
+/// The concurrency coverage of one source line: in how many measured runs it ran beside another thread, and was contended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u32, Option<u32>)", into = "(u32, Option<u32>)")]
-pub struct Line {
+pub struct LineCoverage {
     /// The number of runs in which the line ran while another thread existed.
     pub concurrent: u32,
     /// For a line that locks or uses an atomic, the number of runs in which another thread used that object too.
     pub contended: Option<u32>,
 }
 
-impl From<(u32, Option<u32>)> for Line {
-    fn from((concurrent, contended): (u32, Option<u32>)) -> Line {
-        Line { concurrent, contended }
+impl From<(u32, Option<u32>)> for LineCoverage {
+    fn from((concurrent, contended): (u32, Option<u32>)) -> LineCoverage {
+        LineCoverage { concurrent, contended }
     }
 }
 
-impl From<Line> for (u32, Option<u32>) {
-    fn from(line: Line) -> Self {
+impl From<LineCoverage> for (u32, Option<u32>) {
+    fn from(line: LineCoverage) -> Self {
         (line.concurrent, line.contended)
     }
 }
 
 /// The concurrency coverage of a set of tests or inputs, measured with one run each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Concurrency {
+pub struct ConcurrencyCoverage {
     /// The number of runs that were measured.
     pub measured: u32,
     /// The number of tests or inputs that the coverage omits, because they were not measured or their run was stopped.
@@ -44,14 +44,14 @@ pub struct Concurrency {
     /// The number of accesses whose addresses were not recorded.
     pub dropped: u64,
     /// The concurrency coverage of the program's functions.
-    pub functions: functions::Functions,
+    pub functions: functions::FunctionCoverage,
     /// The source lines that the measured runs reached, with their counts.
     pub reached: Files,
     /// For each program, all its lines that can be covered, with counts of zero. The tests of one program share one entry.
     pub programs: Vec<Arc<Files>>,
 }
 
-fn add(sum: &mut Files, more: &Files) {
+fn add_line_counts(sum: &mut Files, more: &Files) {
     for (file, lines) in more {
         let known = sum.entry(file.clone()).or_default();
         for (number, line) in lines {
@@ -62,22 +62,22 @@ fn add(sum: &mut Files, more: &Files) {
     }
 }
 
-impl Concurrency {
+impl ConcurrencyCoverage {
     /// The coverage of a single test or input that was not measured.
-    pub fn unmeasured() -> Concurrency {
-        Concurrency {
+    pub fn unmeasured() -> ConcurrencyCoverage {
+        ConcurrencyCoverage {
             stopped: 1,
-            ..Concurrency::default()
+            ..ConcurrencyCoverage::default()
         }
     }
 
     /// Adds the coverage of further runs.
-    pub fn take_in(&mut self, more: Concurrency) {
+    pub fn merge(&mut self, more: ConcurrencyCoverage) {
         self.measured += more.measured;
         self.stopped += more.stopped;
         self.dropped += more.dropped;
-        self.functions.take_in(more.functions);
-        add(&mut self.reached, &more.reached);
+        self.functions.merge(more.functions);
+        add_line_counts(&mut self.reached, &more.reached);
         for program in more.programs {
             if !self.programs.contains(&program) {
                 self.programs.push(program);
@@ -86,9 +86,11 @@ impl Concurrency {
     }
 
     /// The coverage of all lines by file, including the lines that no run reached.
-    pub fn files(&self) -> Files {
+    pub fn all_lines_by_file(&self) -> Files {
         let mut files = self.reached.clone();
-        self.programs.iter().for_each(|program| add(&mut files, program));
+        self.programs
+            .iter()
+            .for_each(|program| add_line_counts(&mut files, program));
         files
     }
 
@@ -96,7 +98,11 @@ impl Concurrency {
     pub fn lcov(&self) -> String {
         let mut out = String::new();
         // LCOV has no escapes.
-        for (file, lines) in self.files().iter().filter(|(file, _)| !file.contains(['\n', '\r'])) {
+        for (file, lines) in self
+            .all_lines_by_file()
+            .iter()
+            .filter(|(file, _)| !file.contains(['\n', '\r']))
+        {
             let _ = writeln!(out, "TN:\nSF:{file}");
             let branches = || {
                 lines

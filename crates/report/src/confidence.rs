@@ -1,4 +1,5 @@
-//! The default list of a static scan, which has only the confident warnings, and the texts that say why a warning is confident or not.
+//! The default list of a static scan, which has only the confident warnings (those that are probably real races), and the texts that say
+//! why a warning is confident or not.
 
 use crate::document::Report;
 use crate::finding::Finding;
@@ -8,8 +9,8 @@ use std::collections::HashSet;
 
 /// The evidence that a warning of a static scan is a real race.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Support {
-    /// A hunt proved a race between the warning's two lines.
+pub enum WarningEvidence {
+    /// Real runs of the program (a hunt) proved a race between the warning's two lines.
     Proven,
     /// An annotation declares that this lock guards the data, and one access holds no lock.
     Declared(String),
@@ -27,25 +28,31 @@ pub enum Support {
     SignalHandler,
 }
 
-impl Support {
-    /// The sentence for this evidence, which is printed first among a confident warning's reasons.
+impl WarningEvidence {
+    /// The sentence that states this evidence. It is printed first among the reasons of a warning that is probably a real race.
     pub fn text(&self) -> String {
         match self {
-            Support::Proven => "a hunt proved a race between these lines".into(),
-            Support::Declared(lock) => format!("it is declared as guarded by `{lock}`, and one side holds no lock"),
-            Support::Outlier(lock, holding, total) => format!("{holding} of {total} accesses hold `{lock}`"),
-            Support::WritesHold(lock, holding, total) => format!("{holding} of {total} writes hold `{lock}`"),
-            Support::Polled => "one thread polls the variable while another writes it, and it is not atomic".into(),
-            Support::SeveralWriters => "several threads run this write at the same time".into(),
-            Support::Unordered => "the two threads run at the same time and do not wait for each other".into(),
-            Support::SignalHandler => "a signal handler writes a variable that is neither atomic nor volatile".into(),
+            WarningEvidence::Proven => "a hunt proved a race between these lines".into(),
+            WarningEvidence::Declared(lock) => {
+                format!("it is declared as guarded by `{lock}`, and one side holds no lock")
+            }
+            WarningEvidence::Outlier(lock, holding, total) => format!("{holding} of {total} accesses hold `{lock}`"),
+            WarningEvidence::WritesHold(lock, holding, total) => format!("{holding} of {total} writes hold `{lock}`"),
+            WarningEvidence::Polled => {
+                "one thread polls the variable while another writes it, and it is not atomic".into()
+            }
+            WarningEvidence::SeveralWriters => "several threads run this write at the same time".into(),
+            WarningEvidence::Unordered => "the two threads run at the same time and do not wait for each other".into(),
+            WarningEvidence::SignalHandler => {
+                "a signal handler writes a variable that is neither atomic nor volatile".into()
+            }
         }
     }
 }
 
-/// Why the best pair of accesses to a variable or field is not a confident warning.
+/// Why the highest-ranked pair of accesses to a variable or field does not count as a probably real race.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Objection {
+pub enum WarningLowConfidenceReason {
     /// No locking rule is broken, and the threads may use different objects.
     NoEvidence,
     /// The call chain to an access is doubtful, or the race is marked as intended.
@@ -62,33 +69,39 @@ pub enum Objection {
     Ownership,
     /// Synchronisation without a common lock, such as a queue or condition variable, may order the accesses.
     HandOff,
-    /// A hunt tested the hand-off between the two lines, and the accesses stayed ordered.
+    /// Real runs (a hunt) tried to reverse the synchronisation that passes the data between the two lines, and the accesses stayed ordered.
     Tested,
 }
 
-impl Objection {
-    /// The sentence for this objection, which is printed last among a warning's reasons.
+impl WarningLowConfidenceReason {
+    /// The sentence that says why the warning may be false. It is printed last among the warning's reasons.
     pub fn text(self) -> String {
         let why = match self {
-            Objection::NoEvidence => "no locking rule is broken, and the threads may use different objects",
-            Objection::Route => {
+            WarningLowConfidenceReason::NoEvidence => {
+                "no locking rule is broken, and the threads may use different objects"
+            }
+            WarningLowConfidenceReason::Route => {
                 "it needs an unresolved indirect call, a long call chain, a failure path, set-up or teardown code, or is marked as intended"
             }
-            Objection::SignalHandler => "one side is a signal handler",
-            Objection::Threads => "the two threads may never run at the same time",
-            Objection::Locks => "both sides may hold a lock that the analysis cannot match",
-            Objection::Phase => "one side is initialisation, or comes after a join",
-            Objection::Ownership => "the object may belong to one thread at a time",
-            Objection::HandOff => "a queue, condition variable or other hand-off may order the accesses",
-            Objection::Tested => "a hunt tested the hand-off between these lines, and the accesses stayed ordered",
+            WarningLowConfidenceReason::SignalHandler => "one side is a signal handler",
+            WarningLowConfidenceReason::Threads => "the two threads may never run at the same time",
+            WarningLowConfidenceReason::Locks => "both sides may hold a lock that the analysis cannot match",
+            WarningLowConfidenceReason::Phase => "one side is initialisation, or comes after a join",
+            WarningLowConfidenceReason::Ownership => "the object may belong to one thread at a time",
+            WarningLowConfidenceReason::HandOff => {
+                "a queue, condition variable or other hand-off may order the accesses"
+            }
+            WarningLowConfidenceReason::Tested => {
+                "a hunt tested the hand-off between these lines, and the accesses stayed ordered"
+            }
         };
         format!("not confident: {why}")
     }
 }
 
-/// The notice of `--with-hunts`: the number of stored findings, and how many proven races, tested hand-offs and indirect calls from them
-/// match the program.
-pub fn hunts_used(findings: usize, proven: usize, ordered: usize, calls: usize) -> Notice {
+/// The notice for `scan --with-hunts`, which uses stored results of real runs. It gives the number of stored findings, and how many of
+/// their proven races, pairs shown to be ordered, and indirect calls match the scanned program.
+pub fn stored_evidence_match_notice(findings: usize, proven: usize, ordered: usize, calls: usize) -> Notice {
     Notice::Text(format!(
         "the store has {}; this program matches {}, {} and {}",
         count(findings as u64, "finding"),
@@ -99,7 +112,8 @@ pub fn hunts_used(findings: usize, proven: usize, ordered: usize, calls: usize) 
 }
 
 impl Report {
-    /// The confident warnings, each with the other pairs on its variable or field, and a notice that counts the rest.
+    /// A copy of a static scan's report with only the warnings that are probably real, each with the other pairs on its variable or field.
+    /// A notice counts the warnings left out.
     pub fn default_list(&self) -> Report {
         let confident = self.findings.iter().filter(|finding| finding.confident);
         let causes: HashSet<&str> = confident.map(Finding::cause_or_id).collect();

@@ -11,7 +11,7 @@ use serde::Serialize;
 /// The event at which the debugger stops the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Trigger {
+pub enum StopTrigger {
     /// Both threads are at the racing accesses, or the second access of an unordered pair is next.
     Race,
     /// The call that misuses an object is made.
@@ -29,9 +29,9 @@ pub enum Trigger {
 
 /// A place at which the debugger can stop.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Stop {
+pub struct DebuggerStop {
     /// The event that triggers this stop.
-    pub trigger: Trigger,
+    pub trigger: StopTrigger,
     /// The number of the event in the trace, if the stop is at such an event.
     pub step: Option<u32>,
     /// The lines of text that describe what happens at this stop.
@@ -44,18 +44,18 @@ pub struct Stop {
 
 /// Everything that the debugger's script knows about a finding.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Guide {
+pub struct DebuggerScriptInput {
     /// A one-line summary of the finding.
     pub title: Option<String>,
     /// The stop at which the finding's cause is visible, then the end of the run, and then the events of the trace in order.
-    pub stops: Vec<Stop>,
+    pub stops: Vec<DebuggerStop>,
     dependency_directories: &'static [&'static str],
     checkouts_in_usr: &'static [&'static str],
 }
 
-impl Stop {
-    fn new(trigger: Trigger, lines: Vec<String>, thread: Option<u32>, frame: Option<&Frame>) -> Stop {
-        Stop {
+impl DebuggerStop {
+    fn new(trigger: StopTrigger, lines: Vec<String>, thread: Option<u32>, frame: Option<&Frame>) -> DebuggerStop {
+        DebuggerStop {
             trigger,
             step: None,
             lines,
@@ -64,20 +64,20 @@ impl Stop {
         }
     }
 
-    /// A stop in a run whose finding is unknown.
-    pub fn at(trigger: Trigger) -> Stop {
+    /// Creates a debugger stop for this trigger with a generic description, for use when no finding gives details.
+    pub fn from_trigger(trigger: StopTrigger) -> DebuggerStop {
         let line = match trigger {
-            Trigger::Race => "stopped at the first data race",
-            Trigger::Misuse => "stopped at the misuse",
-            Trigger::StaleRead => "stopped at the first stale read",
-            Trigger::FreedUse => "stopped at the first use of a freed block",
-            Trigger::End => "stopped at the end of the run",
-            Trigger::Event(..) => "stopped at the last preemption",
+            StopTrigger::Race => "stopped at the first data race",
+            StopTrigger::Misuse => "stopped at the misuse",
+            StopTrigger::StaleRead => "stopped at the first stale read",
+            StopTrigger::FreedUse => "stopped at the first use of a freed block",
+            StopTrigger::End => "stopped at the end of the run",
+            StopTrigger::Event(..) => "stopped at the last preemption",
         };
-        Stop::new(trigger, vec![line.into()], None, None)
+        DebuggerStop::new(trigger, vec![line.into()], None, None)
     }
 
-    fn of_event(event: &Event) -> Option<Stop> {
+    fn from_trace_event(event: &Event) -> Option<DebuggerStop> {
         let place = story::place(event).map(|at| format!("  {at}")).unwrap_or_default();
         let line = format!(
             "step {}: {} {}{place}",
@@ -85,36 +85,42 @@ impl Stop {
             crate::text::who(event.thread),
             event.does
         );
-        let trigger = Trigger::Event(event.thread, event.position?);
-        Some(Stop {
+        let trigger = StopTrigger::Event(event.thread, event.position?);
+        Some(DebuggerStop {
             step: Some(event.number),
-            ..Stop::new(trigger, vec![line], None, event.at.as_ref())
+            ..DebuggerStop::new(trigger, vec![line], None, event.at.as_ref())
         })
     }
 }
 
-impl Guide {
-    /// The stops of a finding. `is_traced` says whether the run is the one that the finding's trace describes.
-    pub fn new(finding: Option<&Finding>, is_traced: bool) -> Guide {
+impl DebuggerScriptInput {
+    /// Lists the places at which the debugger can stop when it replays a finding. `is_traced` says whether the run is the one that the
+    /// finding's trace describes.
+    pub fn new(finding: Option<&Finding>, is_traced: bool) -> DebuggerScriptInput {
         let finding = finding.map(reading::sanitised);
         let trace = finding.iter().flat_map(|f| &f.story).filter(|_| is_traced);
-        let events: Vec<Stop> = trace.flat_map(|t| &t.events).filter_map(Stop::of_event).collect();
-        let end = finding.as_ref().map_or_else(|| Stop::at(Trigger::End), end);
+        let events: Vec<DebuggerStop> = trace
+            .flat_map(|t| &t.events)
+            .filter_map(DebuggerStop::from_trace_event)
+            .collect();
+        let end = finding
+            .as_ref()
+            .map_or_else(|| DebuggerStop::from_trigger(StopTrigger::End), stop_at_end_of_run);
         let decisive = match &finding {
-            Some(finding) => decisive(finding, &events).unwrap_or_else(|| end.clone()),
-            None => Stop::at(Trigger::Race),
+            Some(finding) => stop_at_cause(finding, &events).unwrap_or_else(|| end.clone()),
+            None => DebuggerStop::from_trigger(StopTrigger::Race),
         };
-        Guide {
+        DebuggerScriptInput {
             title: finding.map(|f| format!("{}: {}", f.id, words::summary(&f))),
             stops: [decisive, end].into_iter().chain(events).collect(),
-            dependency_directories: deadheat_model::Known::Dependency.names(),
-            checkouts_in_usr: deadheat_model::Known::Checkout.names(),
+            dependency_directories: deadheat_model::Known::Dependency.name_patterns(),
+            checkouts_in_usr: deadheat_model::Known::Checkout.name_patterns(),
         }
     }
 }
 
 /// The stop at which the finding's cause is visible. `None` if that is the end of the run.
-fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
+fn stop_at_cause(finding: &Finding, events: &[DebuggerStop]) -> Option<DebuggerStop> {
     if let [first, second] = &finding.accesses[..] {
         let line = match finding.evidence {
             Some(Evidence::Unordered) => format!(
@@ -126,12 +132,12 @@ fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
             ),
             _ => "both threads are paused before their accesses".into(),
         };
-        return Some(Stop::new(Trigger::Race, vec![line], None, None));
+        return Some(DebuggerStop::new(StopTrigger::Race, vec![line], None, None));
     }
     if let Some(misuse) = &finding.misuse {
         let line = format!("{} {}", misuse.thread.label(), misuse.what);
-        return Some(Stop::new(
-            Trigger::Misuse,
+        return Some(DebuggerStop::new(
+            StopTrigger::Misuse,
             vec![line],
             None,
             synchronising_frame(&misuse.stack),
@@ -139,7 +145,12 @@ fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
     }
     if let Some(weak) = &finding.weak_memory {
         let load = weak.stale_reads.first().and_then(|read| user_frame(&read.load.stack));
-        return Some(Stop::new(Trigger::StaleRead, weak.why(), None, load));
+        return Some(DebuggerStop::new(
+            StopTrigger::StaleRead,
+            weak.explanation_lines(),
+            None,
+            load,
+        ));
     }
     let swap = finding.story.as_ref().and_then(|trace| trace.swap.as_ref());
     let event = |number| {
@@ -147,39 +158,39 @@ fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
         stop.lines.extend(swap.map(story::swapped));
         Some(stop)
     };
-    if let Some(gap) = finding.atomicity_gap()
+    if let Some(gap) = finding.frame_where_preempted_thread_resumes()
         && let Some(stop) = swap.and_then(|swap| event(swap.second))
     {
         let frame = Some(gap.clone());
-        return Some(Stop { frame, ..stop });
+        return Some(DebuggerStop { frame, ..stop });
     }
     if let Some(block) = &finding.freed {
         let line = format!("{} {}", block.used.thread.label(), block.does);
-        return Some(Stop::new(
-            Trigger::FreedUse,
+        return Some(DebuggerStop::new(
+            StopTrigger::FreedUse,
             vec![line],
             None,
             user_frame(&block.used.stack),
         ));
     }
-    if is_stuck(finding) {
+    if ends_with_stuck_threads(finding) {
         return None;
     }
     let overtaking = event(swap?.first)?;
     let frame = synchronising_frame(&swap?.first_stack).cloned().or(overtaking.frame);
-    Some(Stop { frame, ..overtaking })
+    Some(DebuggerStop { frame, ..overtaking })
 }
 
 /// Whether the finding's run ends with stuck threads: in a deadlock, a lost wake-up or a hang.
-pub fn is_stuck(finding: &Finding) -> bool {
+pub fn ends_with_stuck_threads(finding: &Finding) -> bool {
     matches!(
         finding.kind,
         FindingKind::Deadlock | FindingKind::LostWakeup | FindingKind::Hang
     )
 }
 
-fn end(finding: &Finding) -> Stop {
-    let mut stop = Stop::at(Trigger::End);
+fn stop_at_end_of_run(finding: &Finding) -> DebuggerStop {
+    let mut stop = DebuggerStop::from_trigger(StopTrigger::End);
     let blocked = finding.blocked_threads();
     let waits = blocked
         .iter()

@@ -2,12 +2,12 @@
 
 use crate::call::{Call, is_statement};
 use crate::finding::{Event, Finding, Frame, Swap};
-use crate::frame::is_same_place;
+use crate::frame::is_same_line_and_column;
 use crate::trace::Effect;
 use crate::{reading, words};
 
 /// A preemption of a thread between two steps of one call into a dependency.
-pub(crate) struct Window<'a> {
+pub(crate) struct DependencyPreemption<'a> {
     /// The dependency's statement before the preemption. The next field, `after`, is the one after it.
     pub before: &'a Frame,
     pub after: &'a Frame,
@@ -17,17 +17,17 @@ pub(crate) struct Window<'a> {
     pub thread: u32,
 }
 
-impl<'a> Window<'a> {
-    /// The preemption window between two steps, if both are in one call of a dependency. A window inside a lock or unlock call is left out,
-    /// since it says nothing about the cause.
-    fn between(earlier: &'a [Frame], later: &'a [Frame], thread: u32) -> Option<Window<'a>> {
+impl<'a> DependencyPreemption<'a> {
+    /// The preemption of a thread between the two steps with these stacks, if both are in one call of a dependency. A preemption inside a
+    /// lock or unlock call is left out, since it says nothing about the cause.
+    fn between_stacks(earlier: &'a [Frame], later: &'a [Frame], thread: u32) -> Option<DependencyPreemption<'a>> {
         let (call, earlier_call) = (Call::of(later, false)?, Call::of(earlier, false)?);
-        if call.effect.is_some() || !is_same_place(&call.at, &earlier_call.at) {
+        if call.effect.is_some() || !is_same_line_and_column(&call.at, &earlier_call.at) {
             return None;
         }
-        let mut pairs = inside(earlier).into_iter().zip(inside(later));
-        let (before, after) = pairs.find(|(before, after)| !is_same_place(before, after))?;
-        Some(Window {
+        let mut pairs = dependency_frames(earlier).into_iter().zip(dependency_frames(later));
+        let (before, after) = pairs.find(|(before, after)| !is_same_line_and_column(before, after))?;
+        Some(DependencyPreemption {
             before,
             after,
             call: call.at,
@@ -36,29 +36,29 @@ impl<'a> Window<'a> {
     }
 
     /// The dependency's function in which the thread is preempted, with its crate and version if those are known.
-    pub fn function(&self) -> String {
-        function(self.after)
+    pub fn function_label(&self) -> String {
+        function_with_crate(self.after)
     }
 }
 
-/// The function of a frame, with its crate and version if those are known.
-pub(crate) fn function(frame: &Frame) -> String {
+/// The name of a frame's function for a message, in backticks, with its crate and version if those are known.
+pub(crate) fn function_with_crate(frame: &Frame) -> String {
     let name = words::short(&frame.function);
-    reading::dependency(frame).map_or(format!("`{name}`"), |dependency| format!("`{name}` ({dependency})"))
+    reading::dependency_name(frame).map_or(format!("`{name}`"), |dependency| format!("`{name}` ({dependency})"))
 }
 
 /// The frames of dependencies inside the user's innermost statement, outermost first. A library's own thread has no such statement.
-fn inside(stack: &[Frame]) -> Vec<&Frame> {
+fn dependency_frames(stack: &[Frame]) -> Vec<&Frame> {
     let end = stack.iter().position(is_statement).unwrap_or(stack.len());
     let frames = stack[..end].iter().rev();
     frames
-        .filter(|frame| frame.is_application() && !frame.of_user())
+        .filter(|frame| frame.is_user_or_dependency() && !frame.of_user())
         .collect()
 }
 
 /// Whether the function only wraps an atomic, a lock, a cell or a pointer.
-fn is_wrapper(frame: &Frame) -> bool {
-    const VERBS: [&str; 12] = [
+fn is_primitive_wrapper(frame: &Frame) -> bool {
+    const PRIMITIVE_METHOD_PREFIXES: [&str; 12] = [
         "load", "store", "swap", "compare", "fetch", "lock", "unlock", "with", "deref", "notify", "wait", "park",
     ];
     let name = words::short(&frame.function);
@@ -72,63 +72,66 @@ fn is_wrapper(frame: &Frame) -> bool {
         .any(|word| of.contains(word))
     };
     frame.file.contains("/loom/")
-        || parts.next().is_some_and(is_primitive) && (own == "drop" || VERBS.iter().any(|verb| own.starts_with(verb)))
+        || parts.next().is_some_and(is_primitive)
+            && (own == "drop" || PRIMITIVE_METHOD_PREFIXES.iter().any(|verb| own.starts_with(verb)))
 }
 
 /// The innermost statement of a dependency in this stack, not counting wrappers of atomics, locks, cells and pointers.
-pub(crate) fn statement(stack: &[Frame]) -> Option<&Frame> {
-    let frames = inside(stack);
+pub(crate) fn dependency_statement(stack: &[Frame]) -> Option<&Frame> {
+    let frames = dependency_frames(stack);
     let own = frames
         .iter()
-        .position(|frame| is_wrapper(frame))
+        .position(|frame| is_primitive_wrapper(frame))
         .unwrap_or(frames.len());
     frames[..own].last().copied()
 }
 
 /// The stack's innermost statement in a dependency, if that dependency is a crate. Safe Rust cannot make a crate race, so the race is the
 /// crate's fault.
-pub(crate) fn statement_in_crate(stack: &[Frame]) -> Option<&Frame> {
-    statement(stack).filter(|frame| reading::dependency(frame).is_some())
+pub(crate) fn statement_in_dependency_crate(stack: &[Frame]) -> Option<&Frame> {
+    dependency_statement(stack).filter(|frame| reading::dependency_name(frame).is_some())
 }
 
 /// The statement of a dependency that has called the user's innermost function.
-pub(crate) fn caller(stack: &[Frame]) -> Option<&Frame> {
+pub(crate) fn calling_dependency_frame(stack: &[Frame]) -> Option<&Frame> {
     let callers = stack.iter().skip_while(|frame| !is_statement(frame)).skip(1);
     callers
         .take_while(|frame| !is_statement(frame))
-        .find(|frame| frame.is_application())
+        .find(|frame| frame.is_user_or_dependency())
 }
 
 impl Finding {
-    fn failure_swap(&self) -> Option<&Swap> {
+    fn step_order_deciding_failure(&self) -> Option<&Swap> {
         self.story.as_ref()?.swap.as_ref().filter(|_| self.accesses.is_empty())
     }
 
-    /// The preemption window that decides this failure, if it is inside a call of a dependency.
-    pub(crate) fn window_in_dependency(&self) -> Option<Window<'_>> {
-        let swap = self.failure_swap()?;
-        Window::between(
+    /// The preemption that causes this failure, if the thread is preempted between two steps inside one call of a dependency.
+    pub(crate) fn preemption_in_dependency(&self) -> Option<DependencyPreemption<'_>> {
+        let swap = self.step_order_deciding_failure()?;
+        DependencyPreemption::between_stacks(
             &swap.previous_stack,
             &swap.second_stack,
-            self.decisive_events()?[1].thread,
+            self.events_whose_order_fails()?[1].thread,
         )
     }
 
-    /// The preemption window of the thread that runs during the decisive preemption, if that thread is preempted inside a dependency too.
-    pub(crate) fn other_window_in_dependency(&self) -> Option<Window<'_>> {
-        let [before, after] = self.failure_swap()?.first_preempted.as_ref()?;
-        Window::between(before, after, self.decisive_events()?[0].thread)
+    /// While one thread is preempted in the way that causes this failure, another thread runs. This is the preemption of that other thread,
+    /// if it is inside a call of a dependency too.
+    pub(crate) fn other_thread_dependency_preemption(&self) -> Option<DependencyPreemption<'_>> {
+        let [before, after] = self.step_order_deciding_failure()?.first_preempted.as_ref()?;
+        DependencyPreemption::between_stacks(before, after, self.events_whose_order_fails()?[0].thread)
     }
 
     /// For each of the two steps whose order decides the failure, its statement in a dependency, if any. The later step comes first.
-    pub(crate) fn steps_in_dependency(&self) -> [Option<(&Frame, &Event)>; 2] {
-        let (Some(swap), Some([first, second])) = (self.failure_swap(), self.decisive_events()) else {
+    pub(crate) fn decisive_steps_in_dependency(&self) -> [Option<(&Frame, &Event)>; 2] {
+        let (Some(swap), Some([first, second])) = (self.step_order_deciding_failure(), self.events_whose_order_fails())
+        else {
             return [None, None];
         };
         let is_lock_call = |stack| {
             Call::of(stack, false).is_some_and(|call| matches!(call.effect, Some(Effect::Locks | Effect::Unlocks)))
         };
         let steps = [(&swap.second_stack[..], second), (&swap.first_stack[..], first)];
-        steps.map(|(stack, event)| Some((statement(stack).filter(|_| !is_lock_call(stack))?, event)))
+        steps.map(|(stack, event)| Some((dependency_statement(stack).filter(|_| !is_lock_call(stack))?, event)))
     }
 }

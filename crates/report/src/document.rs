@@ -18,40 +18,41 @@ pub const VERSION: u32 = 1;
 pub struct Report {
     /// Version of this format: 1.
     pub version: u32,
-    /// What was run.
+    /// The program that was run: its executable, arguments and hash.
     pub program: Program,
     /// Real findings first, each kind in order of its id.
     pub findings: Vec<Finding>,
-    /// What the work amounted to.
+    /// Statistics of the work: the numbers of runs and schedules, the coverage, and whether the search is complete.
     pub stats: Stats,
-    /// What limits these results.
+    /// Notes on anything that limits these results, such as uninstrumented code.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,
-    /// The tests, in the report of a suite.
+    /// The result of each test, if this is the report of a test suite.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
 }
 
-/// What was run.
+/// The program that a report is about: its executable, arguments and hash.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Program {
-    /// The executable.
+    /// The path of the executable.
     pub file: String,
-    /// Its arguments.
+    /// The command-line arguments that the program was run with.
     pub args: Vec<String>,
-    /// Hash of its contents, in hexadecimal.
+    /// The hash of the executable's contents, in hexadecimal.
     pub hash: String,
 }
 
 impl Report {
-    /// Assigns the causes, and puts harmful findings first, then real, then suspected ones, each in order of their ids.
+    /// Groups the findings by root cause, and sorts them: harmful findings first, then real, then suspected ones, each in order of their
+    /// ids.
     pub fn sort(&mut self) {
         cause::assign(&mut self.findings);
         self.findings.sort_by_key(|f| (f.rank(), f.number(), f.id.clone()));
     }
 
-    /// How many findings have at least this verdict. The entries of one cause count once.
+    /// The number of findings that have at least this verdict. Findings with the same root cause count once.
     pub fn count(&self, least: Verdict) -> usize {
         let entries = self.findings.iter().filter(|f| f.verdict >= least);
         entries.map(Finding::cause_or_id).collect::<HashSet<_>>().len()
@@ -62,8 +63,9 @@ impl Report {
         cause::grouped(&self.findings)
     }
 
-    /// The number of causes that fail the job although they were only observed.
-    pub fn count_observed(&self) -> usize {
+    /// The number of distinct root causes that fail the job without being proven: races that were only observed in runs that cannot be
+    /// replayed.
+    pub fn count_unproven_failing_causes(&self) -> usize {
         let failing = self
             .findings
             .iter()
@@ -72,8 +74,11 @@ impl Report {
     }
 
     /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
-    pub fn link_tests(&mut self) {
-        let (real, timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
+    pub fn assign_findings_to_tests(&mut self) {
+        let (real, timing) = (
+            self.finding_ids_by_test(Verdict::Real),
+            self.finding_ids_by_test(Verdict::Timing),
+        );
         for test in &mut self.tests {
             test.set_findings(real.get(&test.name).cloned().unwrap_or_default());
             test.timing = timing.get(&test.name).cloned().unwrap_or_default();
@@ -81,8 +86,8 @@ impl Report {
         }
     }
 
-    /// For each test, the ids of the causes that it shows with at least this verdict.
-    fn ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
+    /// For each test name, the ids of the findings that the test shows with at least this verdict, one id for each root cause.
+    fn finding_ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
         let mut ids: HashMap<String, Vec<String>> = HashMap::new();
         for group in self.groups() {
             let entries = group.entries.iter().filter(|entry| entry.counts_as() >= least);

@@ -3,7 +3,7 @@
 use crate::text::count;
 use serde::{Deserialize, Serialize};
 
-/// A memory model.
+/// The memory model under which executions were enumerated: sequential consistency, x86's total store order, or C11.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -29,9 +29,9 @@ impl From<deadheat_model::weak::MemoryModel> for MemoryModel {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Shortfall {
-    /// The effort or the budget did not cover all executions.
+    /// The effort level or the budget allowed only some of the executions to be run.
     Unfinished,
-    /// The effort or the budget covered none.
+    /// The effort level or the budget did not allow the exhaustive search to begin.
     NotTried,
     /// A run failed, had a race, or was stopped.
     Failure,
@@ -43,16 +43,16 @@ pub enum Shortfall {
     External,
     /// Code without instrumentation may synchronise.
     UnseenCode,
-    /// A kind of synchronisation, or a call of the C library, has no model.
+    /// The program uses a kind of synchronisation, or a C library call, that the exhaustive search does not model.
     Unmodelled,
     /// Threads access one atomic variable with different sizes.
     MixedSizes,
-    /// A loop can be neither unrolled nor taken as a wait.
+    /// The program has a loop that the search can neither unroll nor treat as a spin-wait.
     Loop,
 }
 
 impl Shortfall {
-    fn words(self) -> &'static str {
+    fn explanation(self) -> &'static str {
         match self {
             Shortfall::Unfinished => "schedules are left",
             Shortfall::NotTried => "the search did not begin",
@@ -76,37 +76,37 @@ impl Shortfall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Executions {
-    /// The different executions that were made.
+    /// The number of distinct executions that were run.
     pub count: u64,
-    /// The estimated number of all.
+    /// The estimated total number of distinct executions of the program.
     pub estimate: u64,
-    /// The memory model.
+    /// The memory model under which the executions were enumerated.
     pub memory_model: MemoryModel,
-    /// The most spurious wake-ups, spurious failures and early timeouts of one execution.
+    /// The limit on spurious wake-ups, spurious compare-and-swap failures and early timeouts in one execution.
     pub max_spurious: u32,
-    /// The places in loops that were taken as waits.
+    /// The number of places in loops that were treated as spin-waits instead of being unrolled.
     pub spin_loops: u32,
     /// A timeout of more than two seconds was not allowed to expire while other threads could run.
     pub has_long_timeouts: bool,
-    /// A loop was not allowed to miss a store more than three times in a row.
+    /// Whether the search applied its bound on stale reads: a loop may miss a store at most three times in a row.
     pub limits_stale_reads: bool,
-    /// If executions are left: all with at most this many preemptions and missed stores were made.
+    /// For an unfinished search: all executions with at most this many preemptions and missed stores (stale reads) were run.
     pub preemptions: Option<u32>,
-    /// The runs that did not follow their schedules.
+    /// The number of runs that did not follow their planned schedules.
     pub diverged: u64,
     /// Why the search is not exhaustive; none if every execution was made.
     pub shortfall: Option<Shortfall>,
-    /// The user asked for every execution.
+    /// Whether the user explicitly requested an exhaustive search.
     pub was_asked_for: bool,
-    /// The searches that are summed up here.
+    /// The number of searches, of different tests or shards, whose figures are summed up here.
     pub searches: u32,
-    /// The shards among which one search is split.
+    /// The number of shards among which one search is split.
     pub shards: u32,
 }
 
 impl Executions {
-    /// A search that did not begin.
-    pub fn none(memory_model: MemoryModel, max_spurious: u32) -> Executions {
+    /// The figures of an exhaustive search that did not begin.
+    pub fn not_started(memory_model: MemoryModel, max_spurious: u32) -> Executions {
         Executions {
             count: 0,
             estimate: 0,
@@ -125,12 +125,12 @@ impl Executions {
     }
 
     /// Whether every execution was made, in all shards.
-    pub fn are_all(&self) -> bool {
+    pub fn is_exhaustive(&self) -> bool {
         self.shortfall.is_none() && self.searches >= self.shards
     }
 
-    /// The sum of two searches.
-    pub fn plus(self, other: Executions) -> Executions {
+    /// Combines the figures of two exhaustive searches. Counts are added, and the weaker of the two guarantees is kept.
+    pub fn combined_with(self, other: Executions) -> Executions {
         let bound = |of: &Executions| of.shortfall.map(|_| of.preemptions);
         Executions {
             count: self.count + other.count,
@@ -149,8 +149,8 @@ impl Executions {
         }
     }
 
-    /// The executions, the memory model and the bounds.
-    pub fn all(&self) -> String {
+    /// Describes a finished exhaustive search for the report: the number of schedules, the memory model, and the bounds that applied.
+    pub fn describe_full_coverage(&self) -> String {
         let schedules = match self.count {
             1 => "the only distinct schedule".into(),
             all => format!("all {all} distinct schedules"),
@@ -177,10 +177,10 @@ impl Executions {
         format!("{schedules} under {model}, with {spurious}{bounds}")
     }
 
-    /// What was covered by a search that the user asked for, and why that is not everything.
-    pub fn some(&self) -> Option<String> {
+    /// If the user asked for an exhaustive search and it is incomplete, describes what it covered and why that is not everything.
+    pub fn describe_partial_coverage(&self) -> Option<String> {
         let made = match self.shortfall.filter(|_| self.was_asked_for) {
-            None if self.was_asked_for && !self.are_all() => {
+            None if self.was_asked_for && !self.is_exhaustive() => {
                 return Some(format!("this shard's {} tried", count(self.count, "distinct schedule")));
             }
             None => return None,
@@ -191,7 +191,7 @@ impl Executions {
                     count(self.estimate, "distinct schedule")
                 )
             }
-            Some(why) => format!("not every schedule was tried, because {}", why.words()),
+            Some(why) => format!("not every schedule was tried, because {}", why.explanation()),
         };
         let bound = self.preemptions.map(|most| match most {
             0 => " (all without a preemption or a missed store)".into(),

@@ -9,7 +9,7 @@ use std::fmt::{self, Write};
 
 /// The condition that was varied between the runs of a flaky test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Factor {
+pub enum FlakinessFactor {
     /// Nothing: the default schedule, with the usual random numbers and time.
     Nothing,
     /// The order of the threads.
@@ -26,44 +26,44 @@ pub enum Factor {
 
 /// How the user can reproduce a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Replay {
+pub enum ReplayInstruction {
     /// Replay the stored finding with this id.
     Finding(String),
     /// Run this command.
     Command(String),
 }
 
-/// A failure that a run has shown.
+/// A failure of a flaky test that a run has shown, with the condition that it depends on and the way to reproduce it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Failure {
+pub struct FlakyFailure {
     /// The varied condition that the failure depends on.
-    pub factor: Factor,
+    pub factor: FlakinessFactor,
     /// Whether a second run has reproduced the failure.
     pub is_repeated: bool,
-    /// How the run fails.
-    pub harm: Harm,
+    /// The kind and details of the failure, such as a crash, a failed assertion or a hang.
+    pub outcome: Harm,
     /// The lines that the test printed about the failure.
     pub output: Vec<String>,
     /// Whether the run's output matches the user's pattern; none without a pattern.
     pub matches: Option<bool>,
     /// How the user can reproduce the failure.
-    pub replay: Replay,
+    pub replay: ReplayInstruction,
 }
 
-/// The runs in which one factor was varied.
+/// The runs of a flaky test in which one condition, such as the schedule or the random numbers, was varied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Experiment {
+pub struct VariedFactorRuns {
     /// The condition that was varied in these runs.
-    pub factor: Factor,
-    /// The number of runs.
+    pub factor: FlakinessFactor,
+    /// The number of runs made while this condition was varied.
     pub runs: u64,
     /// The budget or an interrupt ended the experiment early.
-    pub was_cut: bool,
+    pub ended_early: bool,
 }
 
 /// The results of the native runs, which run without deadheat's scheduler.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Native {
+pub struct NativeRunResults {
     /// The number of native runs.
     pub runs: u32,
     /// The number of native runs that failed.
@@ -74,75 +74,76 @@ pub struct Native {
 
 /// The result of `deadheat flaky` for one test: how often it fails natively, and which conditions its failures depend on.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Flakiness {
+pub struct FlakinessReport {
     /// The test's name.
     pub test: String,
     /// The results of the runs without deadheat's scheduler.
-    pub native: Native,
+    pub native: NativeRunResults,
     /// The runs made for each varied condition, in the order in which the report lists them.
-    pub experiments: Vec<Experiment>,
+    pub experiments: Vec<VariedFactorRuns>,
     /// The distinct failures that the experiments showed.
-    pub failures: Vec<Failure>,
-    /// The hunt has seen a failure that it could not prove. The hunt's notices describe that run.
+    pub failures: Vec<FlakyFailure>,
+    /// Whether the search of schedules saw a failure that it could not prove. That search's notices describe the run.
     pub has_unproven_failure: bool,
 }
 
-impl Factor {
+impl FlakinessFactor {
     fn label(self) -> &'static str {
         match self {
-            Factor::Nothing => "default run",
-            Factor::Schedule => "schedule",
-            Factor::Stall => "stalls",
-            Factor::Randomness => "random numbers",
-            Factor::Time => "time of day",
-            Factor::Several => "all at once",
+            FlakinessFactor::Nothing => "default run",
+            FlakinessFactor::Schedule => "schedule",
+            FlakinessFactor::Stall => "stalls",
+            FlakinessFactor::Randomness => "random numbers",
+            FlakinessFactor::Time => "time of day",
+            FlakinessFactor::Several => "all at once",
         }
     }
 
-    fn cause(self) -> &'static str {
+    fn cause_phrase(self) -> &'static str {
         match self {
-            Factor::Nothing => "occurs in deadheat's default run, before anything is varied",
-            Factor::Schedule => "depends on the schedule",
-            Factor::Stall => "depends on a long stall of a thread, as on a busy machine",
-            Factor::Randomness => "depends on random numbers, not on the schedule",
-            Factor::Time => "depends on the time of day, not on the schedule",
-            Factor::Several => "depends on the schedule together with random numbers or the time of day",
+            FlakinessFactor::Nothing => "occurs in deadheat's default run, before anything is varied",
+            FlakinessFactor::Schedule => "depends on the schedule",
+            FlakinessFactor::Stall => "depends on a long stall of a thread, as on a busy machine",
+            FlakinessFactor::Randomness => "depends on random numbers, not on the schedule",
+            FlakinessFactor::Time => "depends on the time of day, not on the schedule",
+            FlakinessFactor::Several => "depends on the schedule together with random numbers or the time of day",
         }
     }
 }
 
-impl Flakiness {
+impl FlakinessReport {
     /// The failures that the user's pattern does not rule out, and that were reproduced or not, as `is_repeated` selects.
-    fn wanted(&self, is_repeated: bool) -> impl Iterator<Item = &Failure> {
-        let is_wanted = move |failure: &&Failure| failure.matches != Some(false) && failure.is_repeated == is_repeated;
+    fn failures_not_excluded_by_pattern(&self, is_repeated: bool) -> impl Iterator<Item = &FlakyFailure> {
+        let is_wanted =
+            move |failure: &&FlakyFailure| failure.matches != Some(false) && failure.is_repeated == is_repeated;
         self.failures.iter().filter(is_wanted)
     }
 
-    fn has_unexplained_run(&self) -> bool {
-        self.has_unproven_failure || self.wanted(false).next().is_some()
+    fn has_unreproduced_failure(&self) -> bool {
+        self.has_unproven_failure || self.failures_not_excluded_by_pattern(false).next().is_some()
     }
 
     /// The exit status: [`exit::FOUND`] if a failure that the user's pattern does not rule out was reproduced, and [`exit::FAILED`] if one
     /// was only seen.
-    pub fn status(&self) -> u8 {
+    pub fn exit_status(&self) -> u8 {
         let fails_natively = self.native.matching.unwrap_or(self.native.failures) > 0;
-        match self.wanted(true).next() {
+        match self.failures_not_excluded_by_pattern(true).next() {
             Some(_) => exit::FOUND,
-            None if fails_natively || self.has_unexplained_run() => exit::FAILED,
+            None if fails_natively || self.has_unreproduced_failure() => exit::FAILED,
             None => exit::NOTHING,
         }
     }
 
     /// Formats the report as text. `store` has the options that `replay` needs to find the store, with a trailing space.
-    pub fn text(&self, store: &str) -> String {
+    pub fn to_text(&self, store: &str) -> String {
         let mut out = String::new();
-        let _ = self.write(&mut out, store);
+        let _ = self.write_report(&mut out, store);
         out
     }
 
-    fn write(&self, out: &mut String, store: &str) -> fmt::Result {
+    fn write_report(&self, out: &mut String, store: &str) -> fmt::Result {
         writeln!(out, "flakiness of {}:", printable(&self.test))?;
-        let Native {
+        let NativeRunResults {
             runs,
             failures,
             matching,
@@ -160,7 +161,12 @@ impl Flakiness {
             interval.unwrap_or_default(),
             matching.unwrap_or_default()
         )?;
-        for Experiment { factor, runs, was_cut } in &self.experiments {
+        for VariedFactorRuns {
+            factor,
+            runs,
+            ended_early: was_cut,
+        } in &self.experiments
+        {
             let mut own = self
                 .failures
                 .iter()
@@ -170,12 +176,15 @@ impl Flakiness {
                 let cut = if *was_cut { ", until the budget ended" } else { "" };
                 writeln!(out, "  {:16}no failure in {}{cut}", factor.label(), count(*runs, "run"))?;
             }
-            own.try_for_each(|failure| failure.write(out, store))?;
+            own.try_for_each(|failure| failure.write_failure_lines(out, store))?;
         }
-        let mut causes = Vec::from_iter(self.wanted(true).map(|failure| failure.factor.cause()));
+        let mut causes = Vec::from_iter(
+            self.failures_not_excluded_by_pattern(true)
+                .map(|failure| failure.factor.cause_phrase()),
+        );
         causes.dedup();
         match (&causes[..], self.failures.is_empty()) {
-            ([], _) if self.has_unexplained_run() => writeln!(
+            ([], _) if self.has_unreproduced_failure() => writeln!(
                 out,
                 "not reproduced: a run failed but did not repeat, so it may depend on something that deadheat does not control"
             ),
@@ -193,13 +202,13 @@ impl Flakiness {
     }
 }
 
-impl Failure {
-    fn write(&self, out: &mut String, store: &str) -> fmt::Result {
+impl FlakyFailure {
+    fn write_failure_lines(&self, out: &mut String, store: &str) -> fmt::Result {
         writeln!(
             out,
             "  {:16}{}",
             self.factor.label(),
-            printable(&words::failure(&self.harm))
+            printable(&words::failure(&self.outcome))
         )?;
         let matches = self.matches.map(|matches| {
             if matches {
@@ -209,8 +218,8 @@ impl Failure {
             }
         });
         let replay = match &self.replay {
-            Replay::Finding(id) => format!("again: deadheat replay {store}{id}"),
-            Replay::Command(command) => format!("again: {command}"),
+            ReplayInstruction::Finding(id) => format!("again: deadheat replay {store}{id}"),
+            ReplayInstruction::Command(command) => format!("again: {command}"),
         };
         let output = self.output.iter().map(|line| format!("| {line}"));
         output

@@ -4,11 +4,11 @@ use deadheat_model::Known;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
-/// A place on a stack.
+/// One frame of a call stack: a function and a source location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Frame {
-    /// Function, demangled; or the address if nothing is known.
+    /// The demangled name of the function, or its address if the name is not known.
     #[serde(serialize_with = "crate::names::serialize")]
     pub function: String,
     /// Source file; empty if unknown.
@@ -17,12 +17,12 @@ pub struct Frame {
     pub line: u32,
     /// Column; 0 if unknown.
     pub column: u32,
-    /// Whether it was inlined into the next one.
+    /// Whether this frame's function was inlined into its caller, which is the next frame of the stack.
     pub inlined: bool,
-    /// Whether it is in a dependency that a generated test exercises. It then counts as the user's code.
+    /// Whether the frame is in a dependency that a generated test exercises. Such a frame counts as the user's code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub under_test: bool,
-    /// The loaded file that holds the code; empty if unknown.
+    /// The executable or shared library that holds the frame's code; empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub module: String,
     /// The directory of compilation that `file` is relative to; empty if `file` is absolute or that is unknown.
@@ -31,7 +31,7 @@ pub struct Frame {
 }
 
 /// A function whose name ends in one of these words is taken to lock or wait on behalf of its caller.
-const WRAPPER_WORDS: [&str; 10] = [
+const LOCK_WRAPPER_WORDS: [&str; 10] = [
     "lock", "rdlock", "wrlock", "trylock", "spinlock", "locker", "guard", "acquire", "enter", "wait",
 ];
 
@@ -41,30 +41,31 @@ impl Frame {
         Path::new(&self.directory).join(&self.file)
     }
 
-    /// Whether it has a line in the user's own code.
+    /// Whether the frame has a source line in the user's own code, as opposed to dependencies and system libraries.
     pub fn of_user(&self) -> bool {
         let path = Path::new("/").join(self.path());
         let path = path.to_string_lossy();
-        self.is_application() && (self.under_test || !Known::Dependency.is_in(&path))
+        self.is_user_or_dependency() && (self.under_test || !Known::Dependency.has_pattern_in(&path))
     }
 
-    /// Whether it is in the crate or header that executes the scenarios of generated tests.
-    pub fn drives_scenario(&self) -> bool {
-        Known::ScenarioDriver.is_in(&self.path().to_string_lossy())
+    /// Whether the frame is in deadheat's own crate or header that makes the calls of generated tests.
+    pub fn is_generated_test_driver(&self) -> bool {
+        Known::ScenarioDriver.has_pattern_in(&self.path().to_string_lossy())
     }
 
-    /// Whether it has a line outside the system's headers and Rust's standard library.
-    pub(crate) fn is_application(&self) -> bool {
+    /// Whether the frame has a source line in the user's code or in a dependency, that is, outside the system's headers and Rust's standard
+    /// library.
+    pub(crate) fn is_user_or_dependency(&self) -> bool {
         let path = self.path();
-        let is_system = self.drives_scenario()
+        let is_system = self.is_generated_test_driver()
             || self.of_system()
             || path.starts_with("/usr")
             || path.to_string_lossy().contains("/rustlib/");
         self.line > 0 && (!is_system || Known::Checkout.starts(&path.to_string_lossy()))
     }
 
-    /// Whether it is in Python's headers or standard library, or in code that has no file.
-    fn is_pythons(&self) -> bool {
+    /// Whether the frame is in Python's headers or standard library, or in code that has no file.
+    fn is_in_python_runtime(&self) -> bool {
         let is_installed = self.file.contains("-packages/");
         self.file.starts_with('<')
             || self.file.ends_with("/deadheat_pytest.py")
@@ -78,7 +79,7 @@ impl Frame {
     }
 
     /// The qualified function name without return type, arguments, template arguments and closure numbers.
-    pub(crate) fn bare_function(&self) -> String {
+    pub(crate) fn bare_function_name(&self) -> String {
         let (mut name, mut depth) = (String::new(), 0u32);
         for c in self.function.replace("->", "").replace(") const", ")").chars() {
             match c {
@@ -96,51 +97,52 @@ impl Frame {
         parts.collect::<Vec<_>>().join("::")
     }
 
-    pub(crate) fn is_wrapper(&self) -> bool {
-        let name = self.bare_function();
+    pub(crate) fn is_lock_or_wait_wrapper(&self) -> bool {
+        let name = self.bare_function_name();
         let last_word = name.rsplit(['_', ':']).next().unwrap_or_default();
         let last_word = &last_word[last_word.rfind(char::is_uppercase).unwrap_or(0)..];
-        WRAPPER_WORDS.contains(&last_word.to_lowercase().as_str())
+        LOCK_WRAPPER_WORDS.contains(&last_word.to_lowercase().as_str())
     }
 }
 
 /// The frames of the user's code, innermost first. A stack without any gives the frames of dependencies, else all that
 /// have a line.
 pub fn user_frames(stack: &[Frame]) -> Vec<&Frame> {
-    let tiers: [fn(&Frame) -> bool; 3] = [Frame::of_user, Frame::is_application, |frame| frame.line > 0];
+    let tiers: [fn(&Frame) -> bool; 3] = [Frame::of_user, Frame::is_user_or_dependency, |frame| frame.line > 0];
     let mut candidates = tiers
         .iter()
         .map(|is_in| stack.iter().filter(|f| is_in(f)).collect::<Vec<_>>());
     candidates.find(|frames| !frames.is_empty()).unwrap_or_default()
 }
 
-/// The innermost of [`user_frames`].
+/// The innermost frame of the user's code. A stack without one gives the innermost frame of a dependency, or else the innermost that has a
+/// line.
 pub fn user_frame(stack: &[Frame]) -> Option<&Frame> {
     user_frames(stack).first().copied()
 }
 
 impl Frame {
-    /// `file:line:column`, or nothing.
+    /// The frame's source location as `file:line:column`, without the parts that are unknown. Empty if the file is unknown.
     pub fn place(&self) -> String {
         place(&self.file, self.line, self.column)
     }
 
-    /// Whether it is in a header of the system or in Rust's library: not the user's code.
+    /// Whether the frame is in a system header or in the standard library of Rust, C++ or Python, and so not in the user's code.
     pub fn of_system(&self) -> bool {
         // A toolchain outside /usr, such as conda's, has these directories below its own, or in its debug information.
         let is_standard = ["/rustlib/src/rust/library/", "/include/c++/", "/libstdc++-v3/"]
             .iter()
             .any(|part| self.file.contains(part));
-        Known::System.starts(&self.file) || is_standard || self.is_pythons()
+        Known::System.starts(&self.file) || is_standard || self.is_in_python_runtime()
     }
 }
 
-/// The innermost frame with a line that is the user's own; of any code if none is.
+/// The innermost frame that has a line in the user's own code. If there is none, the innermost frame with a line in other code.
 pub fn own(stack: &[Frame]) -> Option<&Frame> {
     user_frame(stack)
 }
 
-/// A path without steps back: `/usr/lib/gcc/../../include` is `/usr/include`.
+/// Removes the `..` components from a path: `/usr/lib/gcc/../../include` becomes `/usr/include`.
 pub(crate) fn normal(path: &str) -> String {
     if !path.contains("/../") {
         return path.into();
@@ -170,7 +172,7 @@ pub(crate) fn is_same_line(a: &Frame, b: &Frame) -> bool {
     a.line == b.line && a.file_name() == b.file_name() && a.path() == b.path()
 }
 
-pub(crate) fn is_same_place(a: &Frame, b: &Frame) -> bool {
+pub(crate) fn is_same_line_and_column(a: &Frame, b: &Frame) -> bool {
     a.column == b.column && is_same_line(a, b)
 }
 
@@ -215,7 +217,7 @@ mod tests {
             ("(anonymous namespace)::work(void*)", "work"),
             ("work.llvm.123", "work"),
         ] {
-            assert_eq!(frame(function, "", "a.c").bare_function(), bare);
+            assert_eq!(frame(function, "", "a.c").bare_function_name(), bare);
         }
     }
 }

@@ -10,7 +10,8 @@ use crate::text::printable_lines;
 use crate::{cause, hint, marks, reading, words};
 use deadheat_model::Verdict;
 
-/// One command for each finding, and for each test without a verdict. A finding is an error if it fails the job.
+/// Formats a report as GitHub Actions workflow commands: one annotation for each finding, and one for each test that is incomplete or fails
+/// by itself. A finding is an error if it fails the job.
 pub fn text(report: &Report, options: &Options) -> String {
     let groups = cause::grouped(shown(report, options));
     let repository = Repository::of(groups.iter().filter_map(Group::location).find(Frame::of_user).as_ref());
@@ -24,18 +25,18 @@ pub fn text(report: &Report, options: &Options) -> String {
             .into_iter()
             .map(|mark| mark.frame)
             .chain(group.location());
-        if let Some((file, line)) = frames.find_map(|frame| Some((repository.within(&frame)?, frame.line))) {
+        if let Some((file, line)) = frames.find_map(|frame| Some((repository.relative_path_of(&frame)?, frame.line))) {
             properties.extend([("file", file.display().to_string()), ("line", line.to_string())]);
         }
         let mut lines = vec![words::summary(&main)];
         lines.extend(main.harm.as_ref().map(words::failure));
-        let advice = hint::all(&main, &group.entries[1..]);
+        let advice = hint::hints_for_finding(&main, &group.entries[1..]);
         lines.extend(advice.iter().map(|hint| format!("{} {hint}", hint.label())));
         let level = if main.counts_as() >= least { "error" } else { "warning" };
-        out += &command(level, &properties, &lines.join("\n"));
+        out += &workflow_command(level, &properties, &lines.join("\n"));
     }
     if let Some(trouble) = &options.trouble {
-        out += &command(
+        out += &workflow_command(
             "error",
             &[("title", "deadheat could not finish".into())],
             &trouble.to_string(),
@@ -44,12 +45,12 @@ pub fn text(report: &Report, options: &Options) -> String {
     let is_open = |status| matches!(status, TestStatus::Incomplete | TestStatus::FailedByItself);
     for test in report.tests.iter().filter(|test| is_open(test.status)) {
         let title = format!("{}: {}", test.name, test.outcome().label());
-        out += &command("warning", &[("title", title)], &test.details().unwrap_or_default());
+        out += &workflow_command("warning", &[("title", title)], &test.details_text().unwrap_or_default());
     }
     out
 }
 
-fn command(level: &str, properties: &[(&str, String)], message: &str) -> String {
+fn workflow_command(level: &str, properties: &[(&str, String)], message: &str) -> String {
     let escaped = |text: &str| printable_lines(text).replace('%', "%25").replace('\n', "%0A");
     let property =
         |(name, value): &(&str, String)| format!("{name}={}", escaped(value).replace(':', "%3A").replace(',', "%2C"));
@@ -61,7 +62,7 @@ fn command(level: &str, properties: &[(&str, String)], message: &str) -> String 
 mod tests {
     #[test]
     fn a_name_cannot_start_another_command_or_property() {
-        let text = super::command("error", &[("title", "a,file=b::c".into())], "100%\n::add-mask::x\r");
+        let text = super::workflow_command("error", &[("title", "a,file=b::c".into())], "100%\n::add-mask::x\r");
         assert!(
             text.starts_with("::error title=a%2Cfile=b%3A%3Ac::100%25%0A::add-mask::x"),
             "{text}"

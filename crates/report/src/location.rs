@@ -1,7 +1,7 @@
 //! Where a finding is in the user's code, as opposed to a standard library or a dependency.
 
 use crate::finding::{Access, Finding, Frame, Waiting};
-use crate::frame::{is_same_place, user_frame, user_frames};
+use crate::frame::{is_same_line_and_column, user_frame, user_frames};
 use deadheat_model::FindingKind;
 
 /// The user's statement that locks or waits, looking through wrappers such as `Mutex::Lock`.
@@ -9,7 +9,7 @@ pub(crate) fn synchronising_frame(stack: &[Frame]) -> Option<&Frame> {
     let frames = user_frames(stack);
     frames
         .iter()
-        .find(|frame| !frame.is_wrapper())
+        .find(|frame| !frame.is_lock_or_wait_wrapper())
         .or(frames.first())
         .copied()
 }
@@ -19,7 +19,7 @@ impl Access {
     pub fn is_direct(&self) -> bool {
         match self.stack.first().filter(|top| !top.file.is_empty()) {
             Some(top) => Frame { line: 1, ..top.clone() }.of_user(),
-            None => self.statement().of_user(),
+            None => self.statement_frame().of_user(),
         }
     }
 
@@ -27,7 +27,7 @@ impl Access {
     /// which optimisation blurs.
     pub fn user_frames(&self) -> Vec<Frame> {
         let mut stack = self.stack.clone();
-        let statement = self.statement();
+        let statement = self.statement_frame();
         match stack.first_mut() {
             Some(_) if !self.is_direct() || self.line == 0 => {}
             Some(top) if top.file_name() == statement.file_name() => (top.line, top.column) = (self.line, self.column),
@@ -36,7 +36,7 @@ impl Access {
         user_frames(&stack).into_iter().cloned().collect()
     }
 
-    fn statement(&self) -> Frame {
+    fn statement_frame(&self) -> Frame {
         Frame {
             function: self.function.clone(),
             file: self.file.clone(),
@@ -57,13 +57,13 @@ impl Finding {
             .iter()
             .flat_map(|a| a.user_frames().into_iter().next())
             .collect();
-        let stale = self.weak_memory.iter().flat_map(|weak| weak.operations());
+        let stale = self.weak_memory.iter().flat_map(|weak| weak.involved_operations());
         frames.extend(stale.filter_map(|operation| user_frame(&operation.stack)).cloned());
         frames.extend(self.tasks.iter().filter_map(|task| task.await_point()).cloned());
         let waiting = self.blocked_threads().into_iter().map(|thread| &thread.stack);
         let misused = self.misuse.iter().flat_map(|misuse| [&misuse.stack, &misuse.taken]);
         frames.extend(waiting.chain(misused).filter_map(|s| synchronising_frame(s)).cloned());
-        frames.extend(self.atomicity_gap().cloned());
+        frames.extend(self.frame_where_preempted_thread_resumes().cloned());
         let freed = self.freed.iter().map(|block| &block.used);
         frames.extend(
             freed
@@ -106,14 +106,16 @@ impl Finding {
 
     /// Where the preempted thread of an atomicity violation resumes, in the innermost function that contains both steps that should be
     /// atomic.
-    pub(crate) fn atomicity_gap(&self) -> Option<&Frame> {
+    pub(crate) fn frame_where_preempted_thread_resumes(&self) -> Option<&Frame> {
         let swap = self.story.as_ref()?.swap.as_ref();
         let swap = swap.filter(|_| self.kind == FindingKind::AtomicityViolation)?;
         let resumed = self.swapped_stacks()[0];
         let (before, after) = (user_frames(&swap.previous_stack), user_frames(resumed));
         let mut from_outside = after.iter().rev().zip(before.iter().rev());
-        match from_outside.find(|(a, b)| !is_same_place(a, b)) {
-            Some((after, before)) if after.function == before.function && !after.is_wrapper() => Some(after),
+        match from_outside.find(|(a, b)| !is_same_line_and_column(a, b)) {
+            Some((after, before)) if after.function == before.function && !after.is_lock_or_wait_wrapper() => {
+                Some(after)
+            }
             _ => synchronising_frame(resumed),
         }
     }
@@ -129,7 +131,7 @@ impl Finding {
             self.threads.iter().filter(is_in_cycle).collect::<Vec<_>>(),
             self.threads
                 .iter()
-                .filter(|t| holder(t).is_none() && !joins_in_library(&t.stack))
+                .filter(|t| holder(t).is_none() && !is_join_in_rust_library(&t.stack))
                 .collect(),
             self.threads.iter().collect(),
         ];
@@ -141,7 +143,7 @@ impl Finding {
 }
 
 /// Whether the wait is Rust's `thread::scope` or test harness waiting for other threads to end.
-fn joins_in_library(stack: &[Frame]) -> bool {
+fn is_join_in_rust_library(stack: &[Frame]) -> bool {
     let mut library = stack.iter().take_while(|frame| !frame.of_user());
     library.any(|frame| frame.file.ends_with("std/src/thread/scoped.rs") || frame.file.contains("library/test/src/"))
 }
@@ -168,8 +170,8 @@ mod tests {
             "src/lib.rs",
         ]
         .map(|file| frame("f", "", file));
-        assert!(joins_in_library(&[park.clone(), scope.clone(), user.clone()]));
-        assert!(!joins_in_library(&[park, user, scope]));
+        assert!(is_join_in_rust_library(&[park.clone(), scope.clone(), user.clone()]));
+        assert!(!is_join_in_rust_library(&[park, user, scope]));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::call::{Call, is_statement};
 use crate::finding::{Access, Event, Finding, Frame, Waiting};
-use crate::frame::{is_same_place, user_frame};
+use crate::frame::{is_same_line_and_column, user_frame};
 use crate::location::synchronising_frame;
 use crate::source::Sources;
 use crate::task::{self, Task};
@@ -12,7 +12,7 @@ use crate::{dependency, freed_block, words};
 use deadheat_model::{AccessKind, FindingKind, HarmKind};
 
 /// A source statement to highlight, with a label that says what happens there.
-pub(crate) struct Mark {
+pub(crate) struct SourceMark {
     pub frame: Frame,
     pub label: String,
     /// The thread that executes the statement, if it is known.
@@ -22,10 +22,11 @@ pub(crate) struct Mark {
 }
 
 #[derive(Default)]
-struct Marks(Vec<Mark>);
+struct SourceMarkList(Vec<SourceMark>);
 
-/// Records the hashes of the files that a new finding's marks and trace are in.
-pub fn record_sources(finding: &mut Finding, sources: &mut Sources) {
+/// Stores in a new finding the hashes of the source files that its highlighted statements and its trace are in, so that later edits can be
+/// noticed.
+pub fn record_source_hashes(finding: &mut Finding, sources: &mut Sources) {
     let marks = of(finding);
     let events = finding.story.iter().flat_map(|trace| &trace.events);
     for frame in marks
@@ -43,41 +44,45 @@ pub fn record_sources(finding: &mut Finding, sources: &mut Sources) {
 }
 
 /// The statements to highlight for a finding. The one that most likely has to change comes first.
-pub(crate) fn of(finding: &Finding) -> Vec<Mark> {
-    let mut marks = Marks::default();
+pub(crate) fn of(finding: &Finding) -> Vec<SourceMark> {
+    let mut marks = SourceMarkList::default();
     // Without a change of orderings, the accesses of a race say more than its stale reads.
     if finding
         .weak_memory
         .as_ref()
         .is_some_and(|weak| weak.strengthening.is_empty())
     {
-        marks.accesses(finding);
+        marks.mark_racing_accesses(finding);
     }
-    marks.weak_memory(finding);
+    marks.mark_weak_memory_operations(finding);
     if finding.accesses.is_empty() {
-        marks.atomicity(finding);
-        marks.misuse(finding);
+        marks.mark_atomicity_violation(finding);
+        marks.mark_sync_misuse(finding);
         // Threads that are stuck after a use of a freed block are its consequence.
-        marks.freed(finding);
-        marks.waits(finding);
-        marks.signal(finding);
-        marks.decisive_steps(finding);
+        marks.mark_use_after_free(finding);
+        marks.mark_waits_and_held_locks(finding);
+        marks.mark_missed_signal(finding);
+        marks.mark_decisive_steps(finding);
     } else {
-        marks.accesses(finding);
+        marks.mark_racing_accesses(finding);
     }
     if let Some(end) = &finding.ended_at {
         let at = user_frame(&end.stack).filter(|frame| is_statement(frame) || marks.0.is_empty());
-        marks.aside(
+        marks.add_secondary(
             at,
             end.thread.number,
             format!("{} fails here", end.thread.short_label()),
         );
     }
     if finding.ended_at.is_none() || marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
-        marks.aside(first_panic(finding).as_ref(), None, "a thread panics here".into());
-        marks.aside(failed_check(finding).as_ref(), None, "this check fails".into());
-        marks.aside(
-            python_exception(finding).as_ref(),
+        marks.add_secondary(
+            first_panic_location(finding).as_ref(),
+            None,
+            "a thread panics here".into(),
+        );
+        marks.add_secondary(failed_check_location(finding).as_ref(), None, "this check fails".into());
+        marks.add_secondary(
+            python_exception_location(finding).as_ref(),
             None,
             "the exception is raised here".into(),
         );
@@ -88,45 +93,47 @@ pub(crate) fn of(finding: &Finding) -> Vec<Mark> {
             .0
             .retain(|mark| is_statement(&mark.frame) || !finding.accesses.is_empty());
     }
-    let mut first = Marks::default();
-    first.crate_accesses(&finding.accesses);
-    first.dependency(finding);
-    let is_users_fault = finding.accesses.is_empty() && !is_decided_in_dependency(finding);
-    if let Some(window) = finding.window_in_dependency() {
-        marks.0.retain(|mark| !is_same_place(&mark.frame, &window.call));
+    let mut first = SourceMarkList::default();
+    first.mark_accesses_in_dependency_crates(&finding.accesses);
+    first.mark_steps_in_dependency(finding);
+    let is_users_fault = finding.accesses.is_empty() && !is_caused_in_dependency(finding);
+    if let Some(window) = finding.preemption_in_dependency() {
+        marks
+            .0
+            .retain(|mark| !is_same_line_and_column(&mark.frame, &window.call));
     }
     marks
         .0
-        .retain(|mark| !first.has(&mark.frame) || is_statement(&mark.frame));
+        .retain(|mark| !first.has_mark_at(&mark.frame) || is_statement(&mark.frame));
     let place = usize::from(is_users_fault).min(marks.0.len());
     marks.0.splice(place..place, first.0);
-    marks.library_accesses(&finding.accesses);
+    marks.mark_accesses_in_libraries(&finding.accesses);
     if marks.0.is_empty() {
-        marks.add(finding.location().as_ref(), None, "the trace starts here".into());
+        marks.add_primary(finding.location().as_ref(), None, "the trace starts here".into());
     }
     marks.0
 }
 
-impl Marks {
-    fn add(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
-        self.push(frame, thread.into(), label, true);
+impl SourceMarkList {
+    fn add_primary(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
+        self.push_unless_duplicate(frame, thread.into(), label, true);
     }
 
     /// Adds a mark for a statement that is less likely to be at fault. Its surrounding lines are shown only if it is the first mark.
-    fn aside(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
-        self.push(frame, thread.into(), label, self.0.is_empty());
+    fn add_secondary(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
+        self.push_unless_duplicate(frame, thread.into(), label, self.0.is_empty());
     }
 
-    fn push(&mut self, frame: Option<&Frame>, thread: Option<u32>, label: String, with_context: bool) {
+    fn push_unless_duplicate(&mut self, frame: Option<&Frame>, thread: Option<u32>, label: String, with_context: bool) {
         let Some(frame) = frame.filter(|frame| frame.line > 0) else {
             return;
         };
         if !self
             .0
             .iter()
-            .any(|m| m.label == label && is_same_place(&m.frame, frame))
+            .any(|m| m.label == label && is_same_line_and_column(&m.frame, frame))
         {
-            self.0.push(Mark {
+            self.0.push(SourceMark {
                 frame: frame.clone(),
                 label,
                 thread,
@@ -135,32 +142,37 @@ impl Marks {
         }
     }
 
-    fn has(&self, frame: &Frame) -> bool {
-        self.0.iter().any(|mark| is_same_place(&mark.frame, frame))
+    fn has_mark_at(&self, frame: &Frame) -> bool {
+        self.0.iter().any(|mark| is_same_line_and_column(&mark.frame, frame))
     }
 
-    fn accesses(&mut self, finding: &Finding) {
+    fn mark_racing_accesses(&mut self, finding: &Finding) {
         let mut accesses: Vec<&Access> = finding.accesses.iter().collect();
         accesses.sort_by_key(|access| access.locks.iter().any(|lock| !lock.shared) || access.atomic);
         for access in &accesses {
             let label = format!("{} {}", access.thread.short_label(), words::act_in(finding, access));
-            self.add(access.user_frames().first(), access.thread.number, label);
+            self.add_primary(access.user_frames().first(), access.thread.number, label);
         }
         for access in accesses
             .iter()
             .filter(|access| access.kind != AccessKind::Read && access.locks.iter().any(|lock| lock.shared))
         {
-            if let Some(caller) = dependency::caller(&access.stack).filter(|caller| !self.has(caller)) {
-                let label = format!("{} calls that code under the read lock", dependency::function(caller));
-                self.aside(Some(caller), access.thread.number, label);
+            if let Some(caller) =
+                dependency::calling_dependency_frame(&access.stack).filter(|caller| !self.has_mark_at(caller))
+            {
+                let label = format!(
+                    "{} calls that code under the read lock",
+                    dependency::function_with_crate(caller)
+                );
+                self.add_secondary(Some(caller), access.thread.number, label);
             }
         }
     }
 
-    fn access_in(&mut self, frame: Option<&Frame>, access: &Access) {
+    fn mark_access_in_dependency(&mut self, frame: Option<&Frame>, access: &Access) {
         if let Some(frame) = frame {
-            let (thread, function) = (access.thread.short_label(), dependency::function(frame));
-            self.aside(
+            let (thread, function) = (access.thread.short_label(), dependency::function_with_crate(frame));
+            self.add_secondary(
                 Some(frame),
                 access.thread.number,
                 format!("{thread} {}, in {function}", words::act(access)),
@@ -168,26 +180,29 @@ impl Marks {
         }
     }
 
-    fn crate_accesses(&mut self, accesses: &[Access]) {
-        accesses
-            .iter()
-            .for_each(|access| self.access_in(dependency::statement_in_crate(&access.stack), access));
+    fn mark_accesses_in_dependency_crates(&mut self, accesses: &[Access]) {
+        accesses.iter().for_each(|access| {
+            self.mark_access_in_dependency(dependency::statement_in_dependency_crate(&access.stack), access)
+        });
     }
 
     /// Marks the racing statements inside a library. They follow the user's lines, since a C or C++ library need not be thread-safe.
-    fn library_accesses(&mut self, accesses: &[Access]) {
+    fn mark_accesses_in_libraries(&mut self, accesses: &[Access]) {
         for access in accesses.iter().filter(|access| access.stack.iter().any(is_statement)) {
-            self.access_in(dependency::statement(&access.stack), access);
+            self.mark_access_in_dependency(dependency::dependency_statement(&access.stack), access);
         }
     }
 
     /// Marks the failure inside a dependency, and the statement there of each of the two threads whose order decides the outcome.
-    fn dependency(&mut self, finding: &Finding) {
+    fn mark_steps_in_dependency(&mut self, finding: &Finding) {
         if let Some((frame, thread)) = failure_in_dependency(finding) {
-            self.add(Some(&frame), thread, "the library fails here".into());
+            self.add_primary(Some(&frame), thread, "the library fails here".into());
         }
-        let windows = [finding.window_in_dependency(), finding.other_window_in_dependency()];
-        let mut sides = Vec::from_iter(windows.iter().zip(finding.steps_in_dependency()));
+        let windows = [
+            finding.preemption_in_dependency(),
+            finding.other_thread_dependency_preemption(),
+        ];
+        let mut sides = Vec::from_iter(windows.iter().zip(finding.decisive_steps_in_dependency()));
         sides.sort_by_key(|(window, _)| window.is_none());
         for side in sides {
             match side {
@@ -195,31 +210,31 @@ impl Marks {
                     let label = format!(
                         "{} is preempted before this, in {}",
                         who(window.thread),
-                        window.function()
+                        window.function_label()
                     );
-                    self.add(Some(window.after), window.thread, label);
+                    self.add_primary(Some(window.after), window.thread, label);
                 }
                 (None, Some((frame, event))) => {
                     let label = format!(
                         "{} makes step {} here, in {}",
                         who(event.thread),
                         event.number,
-                        dependency::function(frame)
+                        dependency::function_with_crate(frame)
                     );
-                    self.add(Some(frame), event.thread, label);
+                    self.add_primary(Some(frame), event.thread, label);
                 }
                 (None, None) => {}
             }
         }
         if let [Some(window), _] = &windows {
             let thread = who(window.thread);
-            self.push(
+            self.push_unless_duplicate(
                 Some(window.before),
                 Some(window.thread),
                 format!("{thread} has run up to here"),
                 false,
             );
-            self.add(
+            self.add_primary(
                 Some(&window.call),
                 window.thread,
                 format!("{thread} is inside this call"),
@@ -227,13 +242,13 @@ impl Marks {
         }
     }
 
-    fn weak_memory(&mut self, finding: &Finding) {
+    fn mark_weak_memory_operations(&mut self, finding: &Finding) {
         let Some(weak) = &finding.weak_memory else { return };
-        let at = |operation: &Operation| operation.statement().cloned();
+        let at = |operation: &Operation| operation.source_frame().cloned();
         for change in &weak.strengthening {
             let (from, to) = (change.operation.ordering, change.to);
             let [from, to] = [from, to].map(|ordering| crate::schema::name(&ordering));
-            self.aside(
+            self.add_secondary(
                 at(&change.operation).as_ref(),
                 change.operation.thread,
                 format!("is {from}, needs {to}"),
@@ -248,7 +263,7 @@ impl Marks {
                 _ if read.is_spurious_failure() => "fails spuriously",
                 _ => "updates an old value, and an earlier store replaces the result",
             };
-            self.aside(
+            self.add_secondary(
                 at(&read.load).as_ref().filter(|frame| !frame.of_system()),
                 read.load.thread,
                 format!("{} {what}", who(read.load.thread)),
@@ -256,82 +271,83 @@ impl Marks {
         }
     }
 
-    fn atomicity(&mut self, finding: &Finding) {
+    fn mark_atomicity_violation(&mut self, finding: &Finding) {
         let is_explained = finding.kind == FindingKind::Deadlock || finding.missed_signal().is_some();
-        if is_explained && finding.window_events().is_some() {
+        if is_explained && finding.events_around_preemption().is_some() {
             return;
         }
-        if let Some([opens, observes, late]) = finding.window_events() {
+        if let Some([opens, observes, late]) = finding.events_around_preemption() {
             let (thread, other) = (who(opens.thread), who(observes.thread));
-            self.add(
+            self.add_primary(
                 observes.at.as_ref(),
                 observes.thread,
                 format!("second: {other} gets here"),
             );
-            self.add(
+            self.add_primary(
                 opens.at.as_ref(),
                 opens.thread,
                 format!("first: {thread} passes this point"),
             );
-            self.aside(
+            self.add_secondary(
                 late.at.as_ref(),
                 late.thread,
                 format!("third: {thread} arrives here too late"),
             );
             return;
         }
-        let (Some((before, after)), Some([between, resumed])) = (finding.split_steps(), finding.decisive_events())
+        let (Some((before, after)), Some([between, resumed])) =
+            (finding.atomicity_violation_frames(), finding.events_whose_order_fails())
         else {
             return;
         };
         // The use and the free say more than a gap inside one statement.
-        if finding.freed.is_some() && is_same_place(before, after) {
+        if finding.freed.is_some() && is_same_line_and_column(before, after) {
             return;
         }
         let (thread, other) = (who(resumed.thread), who(between.thread));
-        self.add(Some(after), resumed.thread, format!("third: {thread} continues here"));
-        self.add(Some(before), resumed.thread, format!("first: {thread} runs up to here"));
+        self.add_primary(Some(after), resumed.thread, format!("third: {thread} continues here"));
+        self.add_primary(Some(before), resumed.thread, format!("first: {thread} runs up to here"));
         let at = between.at.as_ref().filter(|frame| is_statement(frame));
-        self.add(
+        self.add_primary(
             at,
             between.thread,
             format!("second: {other} runs in between, from here"),
         );
     }
 
-    fn misuse(&mut self, finding: &Finding) {
+    fn mark_sync_misuse(&mut self, finding: &Finding) {
         let Some(misuse) = &finding.misuse else { return };
         let label = format!("{} {}", misuse.thread.short_label(), misuse.what);
-        self.add(synchronising_frame(&misuse.stack), misuse.thread.number, label);
+        self.add_primary(synchronising_frame(&misuse.stack), misuse.thread.number, label);
         if let Some(other) = &misuse.other {
             let label = format!("{} {} here", other.short_label(), words::part(misuse.kind));
-            self.add(synchronising_frame(&misuse.taken), other.number, label);
+            self.add_primary(synchronising_frame(&misuse.taken), other.number, label);
         }
     }
 
-    fn waits(&mut self, finding: &Finding) {
+    fn mark_waits_and_held_locks(&mut self, finding: &Finding) {
         let for_locks = finding.tasks.iter().any(Task::awaits_lock);
         for task in finding.tasks.iter().filter(|task| task.awaits_lock() == for_locks) {
-            self.add(
+            self.add_primary(
                 task.await_point(),
                 None,
-                format!("{} is suspended here", task::label(task.number)),
+                format!("{} is suspended here", task::task_label(task.number)),
             );
         }
         for holder in finding.tasks.iter().filter_map(|task| task.holder.as_ref()) {
-            self.add(Some(&holder.at), None, format!("{} took its lock here", holder.label()));
+            self.add_primary(Some(&holder.at), None, format!("{} took its lock here", holder.label()));
         }
         let blocked = finding.involved_threads();
         for waiting in &blocked {
             let label = format!("{} {}", waiting.thread.short_label(), words::waits(waiting));
             if finding.tasks.is_empty() {
-                self.add(wait_statement(waiting).as_ref(), waiting.thread.number, label);
+                self.add_primary(waiting_statement_frame(waiting).as_ref(), waiting.thread.number, label);
             }
         }
         for waiting in blocked {
-            for event in finding.acquisitions(waiting) {
+            for event in finding.held_lock_acquisitions(waiting) {
                 let at = event.at.as_ref().filter(|frame| is_statement(frame));
-                self.add(
+                self.add_primary(
                     at,
                     event.thread,
                     format!("{} {}", waiting.thread.short_label(), event.does),
@@ -341,13 +357,13 @@ impl Marks {
     }
 
     /// Marks the signal that a waiting thread missed. If the signal woke another waiter, it is at fault, and its mark comes first.
-    fn signal(&mut self, finding: &Finding) {
+    fn mark_missed_signal(&mut self, finding: &Finding) {
         let Some((wait, signal)) = finding.missed_signal() else {
             return;
         };
         let (thread, before) = (who(signal.thread), self.0.len());
         if signal.number < wait.number {
-            self.add(
+            self.add_primary(
                 signal.at.as_ref(),
                 signal.thread,
                 format!("{thread} signals before the wait begins"),
@@ -358,13 +374,13 @@ impl Marks {
                 .iter()
                 .any(|waiting| waiting.wants.kind() == "semaphore");
             let swap = finding.story.as_ref().and_then(|story| story.swap.as_ref());
-            let late = swap.and_then(|swap| finding.events().iter().find(|event| event.number == swap.second));
+            let late = swap.and_then(|swap| finding.trace_events().iter().find(|event| event.number == swap.second));
             if let Some(late) = late.filter(|late| is_semaphore && late.thread == signal.thread && late.at != signal.at)
             {
-                self.add(late.at.as_ref(), late.thread, format!("{thread} comes here too late"));
+                self.add_primary(late.at.as_ref(), late.thread, format!("{thread} comes here too late"));
             }
         } else {
-            self.add(
+            self.add_primary(
                 signal.at.as_ref(),
                 signal.thread,
                 format!("{thread} wakes another waiter"),
@@ -374,9 +390,9 @@ impl Marks {
         }
     }
 
-    fn freed(&mut self, finding: &Finding) {
+    fn mark_use_after_free(&mut self, finding: &Finding) {
         for (what, place) in finding.freed.iter().flat_map(freed_block::steps).take(2) {
-            self.add(
+            self.add_primary(
                 user_frame(&place.stack),
                 place.thread.number,
                 format!("{} {what}", place.thread.short_label()),
@@ -385,23 +401,23 @@ impl Marks {
     }
 
     /// Marks the two steps whose order decides the outcome, unless the other marks explain the finding.
-    fn decisive_steps(&mut self, finding: &Finding) {
+    fn mark_decisive_steps(&mut self, finding: &Finding) {
         let is_explained = finding.kind == FindingKind::Deadlock
             || finding.missed_signal().is_some()
             || finding.freed.is_some()
             || finding.weak_memory.is_some()
-            || finding.split_steps().is_some();
+            || finding.atomicity_violation_frames().is_some();
         if is_explained && !self.0.is_empty() {
             return;
         }
-        let events = finding.misordered_events().or(finding.decisive_events());
+        let events = finding.misordered_events().or(finding.events_whose_order_fails());
         for event in events.iter().flatten().rev() {
             let Event { number, does, .. } = event;
             let at = event
                 .at
                 .as_ref()
-                .filter(|frame| is_statement(frame) && !self.has(frame));
-            self.add(at, event.thread, format!("step {number}: {} {does}", who(event.thread)));
+                .filter(|frame| is_statement(frame) && !self.has_mark_at(frame));
+            self.add_primary(at, event.thread, format!("step {number}: {} {does}", who(event.thread)));
         }
         // A step may be in an accessor, and then only its caller says what the thread is doing.
         for event in events.iter().flatten().rev() {
@@ -411,7 +427,7 @@ impl Marks {
                 .filter(|(caller, at)| caller.file != at.file)
             {
                 let (thread, function) = (who(event.thread), crate::names::function(&at.function));
-                self.aside(
+                self.add_secondary(
                     Some(caller),
                     event.thread,
                     format!("{thread} calls {function} here, for step {}", event.number),
@@ -424,55 +440,66 @@ impl Marks {
 /// The statement of a dependency that panics or crashes, and its thread if that is known.
 fn failure_in_dependency(finding: &Finding) -> Option<(Frame, Option<u32>)> {
     let ended = finding.ended_at.as_ref();
-    let ended = ended.and_then(|end| Some((dependency::statement(&end.stack)?.clone(), Some(end.thread.number))));
-    let panic = first_panic(finding).filter(|frame| frame.is_application() && !frame.of_user());
+    let ended = ended.and_then(|end| {
+        Some((
+            dependency::dependency_statement(&end.stack)?.clone(),
+            Some(end.thread.number),
+        ))
+    });
+    let panic = first_panic_location(finding).filter(|frame| frame.is_user_or_dependency() && !frame.of_user());
     let failure = panic.map(|frame| (frame, None)).or(ended);
     failure.filter(|_| finding.accesses.is_empty() && finding.freed.is_none())
 }
 
 /// Whether a dependency fails itself, has a thread preempted inside one of its calls, or loses the wake-up of a thread of its own.
-fn is_decided_in_dependency(finding: &Finding) -> bool {
-    let is_librarys = |stack: &&[Frame]| !stack.iter().any(is_statement) && dependency::statement(stack).is_some();
+fn is_caused_in_dependency(finding: &Finding) -> bool {
+    let is_librarys =
+        |stack: &&[Frame]| !stack.iter().any(is_statement) && dependency::dependency_statement(stack).is_some();
     let is_lost = finding.kind == FindingKind::LostWakeup && finding.tasks.is_empty();
     failure_in_dependency(finding).is_some()
         || finding
-            .window_in_dependency()
-            .or(finding.other_window_in_dependency())
+            .preemption_in_dependency()
+            .or(finding.other_thread_dependency_preemption())
             .is_some()
         || is_lost && finding.swapped_stacks().iter().any(is_librarys)
 }
 
 /// The source location of the first panic. Only its message gives that, since a panic unwinds before the program ends.
-pub(crate) fn first_panic(finding: &Finding) -> Option<Frame> {
+pub(crate) fn first_panic_location(finding: &Finding) -> Option<Frame> {
     let harm = finding.harm.as_ref().filter(|harm| harm.kind == HarmKind::Panic)?;
     let earlier = finding.output.iter().find_map(|line| line.split_once(" panicked at "));
     let mut parts = earlier.map_or(harm.detail.as_str(), |(_, place)| place).split(':');
     let (file, line, column) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
-    Some(printed_place(finding, file, line, column))
+    Some(frame_for_printed_location(finding, file, line, column))
 }
 
 /// Where GoogleTest, Catch2 or doctest says that a check has failed.
-fn failed_check(finding: &Finding) -> Option<Frame> {
+fn failed_check_location(finding: &Finding) -> Option<Frame> {
     let (file, rest) = finding.output.first()?.split_once(':')?;
     let (line, _) = rest.split_once(": ").filter(|(_, what)| {
         ["Failure", "FAILED", "ERROR"]
             .iter()
             .any(|start| what.starts_with(start))
     })?;
-    Some(printed_place(finding, file, line.parse().ok()?, 0))
+    Some(frame_for_printed_location(finding, file, line.parse().ok()?, 0))
 }
 
 /// The user's innermost line in a Python traceback.
-fn python_exception(finding: &Finding) -> Option<Frame> {
+fn python_exception_location(finding: &Finding) -> Option<Frame> {
     let frames = finding.output.iter().filter_map(|line| {
         let (file, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
-        Some(printed_place(finding, file, rest.split(',').next()?.parse().ok()?, 0))
+        Some(frame_for_printed_location(
+            finding,
+            file,
+            rest.split(',').next()?.parse().ok()?,
+            0,
+        ))
     });
     frames.rev().find(Frame::of_user)
 }
 
 /// Builds a frame for a source location that the program has printed.
-fn printed_place(finding: &Finding, file: &str, line: u32, column: u32) -> Frame {
+fn frame_for_printed_location(finding: &Finding, file: &str, line: u32, column: u32) -> Frame {
     let threads = finding.story.iter().flat_map(|story| &story.threads);
     let known = threads
         .flat_map(|thread| &thread.created)
@@ -488,6 +515,6 @@ fn printed_place(finding: &Finding, file: &str, line: u32, column: u32) -> Frame
 
 /// The statement that waits. Only a wait for a lock is placed in the caller of the user's own wrapper, since the wrapper of
 /// any other wait tests the condition.
-fn wait_statement(waiting: &Waiting) -> Option<Frame> {
+fn waiting_statement_frame(waiting: &Waiting) -> Option<Frame> {
     Call::of(&waiting.stack, waiting.holder.is_some()).map(|call| call.at)
 }

@@ -83,24 +83,32 @@ impl Stats {
         self.inputs = self.inputs.or(inputs);
         self.exploration = self.exploration.take().or(exploration);
         if let Some(later) = baseline {
-            crate::accepted::merge(self.baseline.get_or_insert_default(), later);
+            crate::accepted::merge_baseline_statuses(self.baseline.get_or_insert_default(), later);
         }
         if let Some(later) = concurrency {
-            self.concurrency.get_or_insert_default().take_in(later);
+            self.concurrency.get_or_insert_default().merge(later);
         }
         self.disabled.extend(disabled);
         self.disabled.sort();
         self.disabled.dedup();
         self.commands.extend(commands);
         self.suppressions.extend(&suppressions);
-        (self.complete, self.record) = (self.complete.and(complete), self.record.or(record));
-        self.executions = self.executions.into_iter().chain(executions).reduce(Executions::plus);
-        self.scenarios = self.scenarios.into_iter().chain(scenarios).reduce(Scenarios::plus);
-        self.update_exhaustive();
+        (self.complete, self.record) = (self.complete.combined_with(complete), self.record.or(record));
+        self.executions = self
+            .executions
+            .into_iter()
+            .chain(executions)
+            .reduce(Executions::combined_with);
+        self.scenarios = self
+            .scenarios
+            .into_iter()
+            .chain(scenarios)
+            .reduce(Scenarios::merged_with);
+        self.recompute_exhaustive_flag();
         for reason in remaining {
-            reason.add_to(&mut self.remaining);
+            reason.merge_into(&mut self.remaining);
         }
-        self.search.take_in(search);
+        self.search.merge(search);
         self.effort = self.effort.into_iter().chain(effort).min();
         for reason in &self.remaining {
             if let Remaining::NotQuiet { quiet } = reason {
@@ -111,8 +119,8 @@ impl Stats {
 }
 
 impl Search {
-    /// Adds the figures of another search.
-    pub fn take_in(&mut self, later: Search) {
+    /// Adds the coverage counters of a later schedule search to these.
+    pub fn merge(&mut self, later: Search) {
         let Search {
             edges,
             edges_reversed,
@@ -170,7 +178,7 @@ mod tests {
             search,
             ..Stats::default()
         };
-        stats.conclude(crate::run_record::tests::PASSED, remaining);
+        stats.decide_completeness(crate::run_record::tests::PASSING_RUN_RECORD, remaining);
         stats
     }
 

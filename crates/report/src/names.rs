@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-/// Template arguments that the source leaves out.
-const DEFAULT_ARGUMENTS: [&str; 8] = [
+/// The beginnings of the default template arguments of C++ and Rust library types, which source code leaves out.
+const DEFAULT_TEMPLATE_ARGUMENTS: [&str; 8] = [
     "std::allocator<",
     "std::less<",
     "std::hash<",
@@ -15,25 +15,25 @@ const DEFAULT_ARGUMENTS: [&str; 8] = [
 ];
 
 /// The C++ operators that can be mistaken for brackets. Each comes before any that is a prefix of it.
-const OPERATORS: [&str; 6] = ["()", "<=>", "<<=", "<<", "<=", "<"];
+const BRACKET_LIKE_OPERATORS: [&str; 6] = ["()", "<=>", "<<=", "<<", "<=", "<"];
 
 /// How deeply a `requires` clause may be nested in names and template arguments.
-const MAX_OPEN_LISTS: usize = 4;
+const MAX_REQUIRES_CLAUSE_NESTING: usize = 4;
 /// The maximum number of positions that are tried as the end of a `requires` clause in a mangled name.
-const MAX_CLAUSE_ENDS: usize = 32;
+const MAX_REQUIRES_END_ATTEMPTS: usize = 32;
 
 /// A function's qualified name, without return type, parameters and template arguments.
 pub fn function(name: &str) -> String {
-    let name = demangled(name);
+    let name = demangle_cpp20(name);
     let openmp = [".omp_outlined", ".omp_task_entry", "._omp_fn"];
     if let Some(at) = openmp.iter().find_map(|suffix| name.find(suffix)) {
         return format!("{} (OpenMP region)", function(&name[..at])).trim().into();
     }
     let name = name.replace("(anonymous namespace)::", "");
     let mut parts: Vec<String> = Vec::new();
-    for part in split(&name, "::") {
+    for part in split_outside_brackets(&name, "::") {
         let is_lambda = part.starts_with("$_") || part.starts_with("{lambda") || part.starts_with("'lambda");
-        if let Some((before, operator)) = operator(part) {
+        if let Some((before, operator)) = split_cpp_operator(part) {
             if !before.is_empty() {
                 parts.clear();
             }
@@ -49,9 +49,11 @@ pub fn function(name: &str) -> String {
         } else if let Some(own_type) = part.strip_prefix('<').filter(|_| parts.is_empty()) {
             // Rust writes a method as `<Type as Trait>::method`.
             let own_type = own_type.strip_suffix('>').unwrap_or(own_type);
-            parts.push(function(split(own_type, " as ")[0].trim_start_matches(['&', '*'])));
+            parts.push(function(
+                split_outside_brackets(own_type, " as ")[0].trim_start_matches(['&', '*']),
+            ));
         } else {
-            let bare = outside_brackets(part);
+            let bare = remove_bracketed_text(part);
             let words = bare
                 .split(' ')
                 .filter(|word| !["", "const", "volatile", "&", "&&"].contains(word));
@@ -72,7 +74,7 @@ pub fn function(name: &str) -> String {
 }
 
 /// The last two parts of a function's name, which are enough for a library's: `Mutex::lock`.
-pub fn library_function(name: &str) -> String {
+pub fn short_library_function_name(name: &str) -> String {
     let name = function(name);
     // Private modules of Rust's standard library.
     let is_shown = |part: &&str| !["{closure}", "functions", "scoped"].contains(part);
@@ -85,24 +87,26 @@ pub fn library_function(name: &str) -> String {
     }
 }
 
-/// A C++ operator without its parameters, and the return type before it.
-fn operator(part: &str) -> Option<(&str, String)> {
+/// If this part of a function name is a C++ operator, returns the return type before it and the operator's name without its parameters.
+fn split_cpp_operator(part: &str) -> Option<(&str, String)> {
     let at = part.find("operator").filter(|at| !part[..*at].contains(['<', '(']))?;
     let (before, rest) = (&part[..at], &part[at + "operator".len()..]);
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     if rest.starts_with(is_word) || before.ends_with(is_word) {
         return None;
     }
-    let symbol = OPERATORS.into_iter().find(|symbol| rest.starts_with(symbol));
+    let symbol = BRACKET_LIKE_OPERATORS
+        .into_iter()
+        .find(|symbol| rest.starts_with(symbol));
     let symbol = symbol.unwrap_or_else(|| rest.split(['(', '<']).next().unwrap_or_default());
     let symbol = symbol.split("[abi:").next().unwrap_or(symbol);
     Some((before, format!("operator{symbol}")))
 }
 
 /// Splits `text` at each `separator` that is outside all brackets.
-fn split<'a>(text: &'a str, separator: &str) -> Vec<&'a str> {
+fn split_outside_brackets<'a>(text: &'a str, separator: &str) -> Vec<&'a str> {
     let (mut parts, mut start) = (Vec::new(), 0);
-    for (at, _) in unbracketed(text) {
+    for (at, _) in chars_outside_brackets(text) {
         if at >= start && text[at..].starts_with(separator) {
             parts.push(&text[start..at]);
             start = at + separator.len();
@@ -112,11 +116,11 @@ fn split<'a>(text: &'a str, separator: &str) -> Vec<&'a str> {
     parts
 }
 
-fn outside_brackets(text: &str) -> String {
-    unbracketed(text).map(|(_, c)| c).collect()
+fn remove_bracketed_text(text: &str) -> String {
+    chars_outside_brackets(text).map(|(_, c)| c).collect()
 }
 
-fn unbracketed(text: &str) -> impl Iterator<Item = (usize, char)> {
+fn chars_outside_brackets(text: &str) -> impl Iterator<Item = (usize, char)> {
     let mut depth = 0u32;
     text.char_indices().filter(move |(at, c)| {
         let is_arrow = *c == '>' && text[..*at].ends_with('-');
@@ -137,7 +141,7 @@ fn unbracketed(text: &str) -> impl Iterator<Item = (usize, char)> {
 /// cpp_demangle does not know constrained template parameters (`Tk`). Read as non-type parameters (`Tn`) they give the right
 /// name, but may shift the references in the parameter list, which is therefore left out. It does not know
 /// `requires` clauses (`Q`) either, so the symbol is cut there and its open lists are closed.
-pub fn demangled(name: &str) -> Cow<'_, str> {
+pub fn demangle_cpp20(name: &str) -> Cow<'_, str> {
     if !name.starts_with("_Z") {
         return name.into();
     }
@@ -157,31 +161,34 @@ pub fn demangled(name: &str) -> Cow<'_, str> {
         rest = &rest[piece.len()..];
     }
     let options = cpp_demangle::DemangleOptions::new().no_params().no_return_type();
-    if let Some(whole) = rest.strip_prefix('Q').and_then(|clause| with_clause(&symbol, clause)) {
+    if let Some(whole) = rest
+        .strip_prefix('Q')
+        .and_then(|clause| demangle_with_requires_clause(&symbol, clause))
+    {
         return function(&whole).into();
     }
     // What is local to a function comes after the clause.
     symbol.replace_range(2..2 + symbol[2..].bytes().take_while(|byte| *byte == b'Z').count(), "");
-    let closed = (0..=MAX_OPEN_LISTS).map(|open| format!("{symbol}{}vv", "E".repeat(open)));
+    let closed = (0..=MAX_REQUIRES_CLAUSE_NESTING).map(|open| format!("{symbol}{}vv", "E".repeat(open)));
     // Failing that, the name ends before one of its template argument lists.
-    let lists = symbol.rmatch_indices('I').take(MAX_CLAUSE_ENDS);
+    let lists = symbol.rmatch_indices('I').take(MAX_REQUIRES_END_ATTEMPTS);
     let heads = lists.flat_map(|(at, _)| ["Ev", "v"].map(|end| format!("{}{end}", &symbol[..at])));
     let mut candidates = std::iter::once(symbol.clone()).chain(closed).chain(heads);
     let parsed = candidates.find_map(|symbol| cpp_demangle::Symbol::new(symbol).ok());
     let text = parsed.and_then(|symbol| symbol.demangle_with_options(&options).ok());
     text.map_or(name.into(), |text| match text.find('<') {
-        Some(_) => format!("{}<…>", outside_brackets(&text)).into(),
+        Some(_) => format!("{}<…>", remove_bracketed_text(&text)).into(),
         None => text.into(),
     })
 }
 
 /// Demangles a name that goes on after its `requires` clause, as that of a lambda does. The clause is read as a template argument,
 /// and may end at any `E`.
-fn with_clause(before: &str, clause: &str) -> Option<String> {
+fn demangle_with_requires_clause(before: &str, clause: &str) -> Option<String> {
     let options = cpp_demangle::DemangleOptions::new().no_params().no_return_type();
     let mut ends = clause
         .match_indices('E')
-        .take(MAX_CLAUSE_ENDS)
+        .take(MAX_REQUIRES_END_ATTEMPTS)
         .filter(|_| before[2..].contains('Z'));
     ends.find_map(|(end, _)| {
         let symbol = cpp_demangle::Symbol::new(format!("{before}X{}E{}", &clause[..end], &clause[end..])).ok()?;
@@ -191,7 +198,7 @@ fn with_clause(before: &str, clause: &str) -> Option<String> {
 
 /// Writes a function's name into JSON, demangled.
 pub(crate) fn serialize<S: serde::Serializer>(name: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&demangled(name))
+    serializer.serialize_str(&demangle_cpp20(name))
 }
 
 /// Writes an optional function name into JSON, demangled.
@@ -199,29 +206,34 @@ pub(crate) fn serialize_optional<S: serde::Serializer>(
     name: &Option<String>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    serde::Serialize::serialize(&name.as_deref().map(demangled), serializer)
+    serde::Serialize::serialize(&name.as_deref().map(demangle_cpp20), serializer)
 }
 
-/// A library's type, from its outermost namespace and its name in DWARF: `std::vector<int>`, `Mutex<i64>`.
-pub(crate) fn library_type(namespace: &str, name: &str) -> String {
+/// The name of a library's type as its users write it, built from its outermost namespace and its name in DWARF: `std::vector<int>`,
+/// `Mutex<i64>`.
+pub(crate) fn library_type_name(namespace: &str, name: &str) -> String {
     let is_rust = name.starts_with(char::is_uppercase) && name.chars().nth(1).is_some_and(char::is_lowercase);
     match is_rust {
-        true => without_defaults(name),
-        false => without_defaults(&format!("{namespace}::{name}")),
+        true => strip_default_type_arguments(name),
+        false => strip_default_type_arguments(&format!("{namespace}::{name}")),
     }
 }
 
-fn without_defaults(name: &str) -> String {
+fn strip_default_type_arguments(name: &str) -> String {
     let name = name.trim().replace("__cxx11::", "").replace("__1::", "");
     let (head, arguments) = match name.strip_suffix('>').and_then(|name| name.split_once('<')) {
-        Some((head, arguments)) => (head, split(arguments, ", ")),
+        Some((head, arguments)) => (head, split_outside_brackets(arguments, ", ")),
         None => (name.as_str(), Vec::new()),
     };
-    let is_default = |argument: &&str| DEFAULT_ARGUMENTS.iter().any(|start| argument.starts_with(start));
+    let is_default = |argument: &&str| {
+        DEFAULT_TEMPLATE_ARGUMENTS
+            .iter()
+            .any(|start| argument.starts_with(start))
+    };
     let arguments: Vec<String> = arguments
         .into_iter()
         .filter(|a| !is_default(a))
-        .map(without_defaults)
+        .map(strip_default_type_arguments)
         .collect();
     let last = head.rsplit("::").next().unwrap_or(head);
     let is_rust =
@@ -280,8 +292,8 @@ mod tests {
     fn types_lose_their_default_arguments() {
         let string = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char> >";
         let vector = format!("vector<{string}, std::allocator<{string} > >");
-        assert_eq!(library_type("std", &vector), "std::vector<std::string>");
+        assert_eq!(library_type_name("std", &vector), "std::vector<std::string>");
         let vector = "Vec<alloc::string::String, alloc::alloc::Global>";
-        assert_eq!(library_type("alloc", vector), "Vec<String>");
+        assert_eq!(library_type_name("alloc", vector), "Vec<String>");
     }
 }

@@ -8,11 +8,11 @@ mod shards;
 mod store;
 mod suites;
 
-pub use generated::GeneratedNotice;
+pub use generated::GeneratedTestNotice;
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
 pub use runs::{OddRun, Oddity};
 pub use sanitizer::SanitizerNotice;
-pub use shards::{Mismatch, ShardNotice, Work};
+pub use shards::{ShardMismatch, ShardNotice, Work};
 pub use store::StoreNotice;
 pub use suites::SuiteNotice;
 
@@ -23,78 +23,79 @@ use deadheat_model::Harm;
 use std::fmt;
 use std::time::Duration;
 
-/// What a user loses if code calls the ThreadSanitizer interface.
+/// The sentence that tells the user which features are lost in code that has ThreadSanitizer's instrumentation instead of deadheat's.
 pub const SANITIZER_LOSSES: &str = "In that code, weak memory orders and races in string functions are missed, a race is proven only \
                                     if both threads can be paused at it, and `scan` and `explore` do not work";
 
-/// The start of the name of a file whose uninstrumented code is written in assembly.
+/// The prefix that marks an entry in the list of uninstrumented files as code written in assembly.
 pub const ASSEMBLY_IN: &str = "assembly in ";
 
-/// Files or inputs that one notice names.
-const MAX_NAMES: usize = 4;
+/// The maximum number of files or inputs that one notice names.
+const MAX_NAMES_PER_NOTICE: usize = 4;
 
-/// A notice in a report.
+/// A note in a report that limits the result or helps to read it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Notice {
-    /// About the baseline runs.
-    Baseline(BaselineNotice),
-    /// About what detection could not see.
+    /// A notice about the runs under the default schedule, or about the native run.
+    Baseline(DefaultScheduleNotice),
+    /// A notice about something that race detection could not see or did not do.
     Limit(Limit),
-    /// About a list of inputs or an exploration.
+    /// A notice about a list of inputs, or about the exploration that generates inputs.
     Inputs(InputsNotice),
-    /// About shards and their merge.
+    /// A notice about shards (parts of a job that run separately) and the merging of their results.
     Shard(ShardNotice),
-    /// About a ThreadSanitizer configuration.
+    /// A notice about a ThreadSanitizer configuration.
     Sanitizer(SanitizerNotice),
-    /// About the store and the results in it.
+    /// A notice about the store (the directory of saved results) and the results in it.
     Store(StoreNotice),
-    /// About the tests of a suite and their harness.
+    /// A notice about the tests of a suite and their harness.
     Suite(SuiteNotice),
-    /// About a generated test.
-    Generated(GeneratedNotice),
-    /// A run that showed something, and is no finding.
+    /// A notice about a generated test.
+    Generated(GeneratedTestNotice),
+    /// A run that showed a possible bug, such as a failure, which did not become a finding.
     Run(Box<OddRun>),
     /// An option that was given has no effect.
     UnusedOption {
-        /// Its name, with dashes.
+        /// The name of the option that has no effect, with its dashes.
         option: String,
-        /// The command or option that makes it so.
+        /// The command or other option because of which the option has no effect.
         with: String,
     },
-    /// The program reads random numbers.
+    /// The program reads random numbers, and deadheat gave it the same ones in every run.
     FixedRandomness,
     /// The program has no debug information.
     NoDebugInformation,
-    /// `confirm` found nothing to confirm.
+    /// `deadheat confirm` found no stored race candidates for this program and input.
     NoStoredCandidates,
-    /// The budget ended during minimisation.
+    /// The budget ran out while failing runs were being minimised, so traces may be missing or longer than needed.
     MinimisationCut,
     /// This many proven races were not run in both orders, because runs are long.
     FailuresNotSought(usize),
-    /// The pairs that hand-offs order were listed for the beginning of the runs only.
+    /// The pairs of accesses that are ordered only by passing data between threads (hand-offs) were listed for the beginning of the runs
+    /// only.
     HandOffsSampled,
     /// `verify` did not reproduce a finding of an earlier build, and neither did this hunt.
     Fixed {
-        /// Its id.
+        /// The id of the finding that appears to be fixed.
         id: String,
-        /// The finding in one line.
+        /// A one-line description of the finding that appears to be fixed.
         summary: String,
-        /// The runs of the verification.
+        /// The number of runs in which `deadheat verify` tried to reproduce the finding.
         runs: u64,
     },
     /// No run of `verify` executed the statements of the race.
     StatementsNotReached,
     /// A call that is legal but often a mistake.
     Hazard(Box<Misuse>),
-    /// Stored findings that fail only by an oracle that this hunt does not have.
+    /// This many stored findings fail only under `--check` or `--expect-output`, which this hunt does not use.
     StoredOracleFindings(usize),
-    /// What became of the warnings of `--scan`.
-    StaticWarnings(StaticWarnings),
+    /// How many of the static analysis's warnings (`--scan`) were proven, tried or not reached by runs.
+    StaticWarnings(StaticWarningOutcomes),
     /// What one line of the suppression file matched.
     Suppressed {
-        /// The line and its place.
+        /// The text of the suppression rule, with its location in the suppression file.
         rule: String,
-        /// Distinct findings.
+        /// The number of distinct findings that the rule suppressed.
         findings: usize,
     },
     /// The program is a Python interpreter, and these are its instrumented extension modules.
@@ -107,95 +108,97 @@ pub enum Notice {
     UnusedPattern(String),
     /// This executable has changed since its results were stored.
     Outdated(String),
-    /// A test passes only without isolation.
+    /// A test passes only without isolation, so it ran on the real file system and network.
     RunsUnisolated,
-    /// A line of a suppression file, with its place, that matched nothing.
+    /// This line of a suppression file, given with its location, matched nothing.
     UnusedSuppression(String),
-    /// Further such lines, which are only counted.
+    /// The number of further lines of suppression files that matched nothing and are not listed.
     MoreUnusedSuppressions(usize),
     /// Why the program's `__tsan_default_suppressions` is not applied.
     DefaultSuppressionsUnusable(String),
-    /// The first file that a run changed for other runs too.
+    /// A run changed this file, which is not isolated, so other runs see the change. Only the first such file is named.
     SharedFile(String),
-    /// This child process without control seems to have changed files that later runs start from.
+    /// This uninstrumented child process seems to have changed files that later runs start from.
     HelperChangesFiles(String),
     /// Where the threads of the first run that the time limit stopped were last seen.
     StoppedRun(Vec<Waiting>),
     /// The count of something that an analysis skipped or merged at one of its limits, as a sentence.
     Counter(String),
-    /// The exhaustive search has ended at a call of this function.
+    /// The exhaustive search has ended because a thread called this function, of which the search has no model.
     UnlistedCall(String),
-    /// A run in place has differed from its repetition.
+    /// A run made in place (in a reused process that restores its memory between runs) differed from the same run in a fresh process.
     InPlaceDiffered {
         /// The program's name and arguments.
         command: String,
-        /// The part of the records that differs.
+        /// The name of the part of the two runs' records that differs.
         part: &'static str,
     },
-    /// Runs in place differed from the same runs in fresh processes, but their repetitions in place did not.
+    /// Some runs made in place (in a reused process that restores its memory) differed from the same runs in fresh processes, but did not
+    /// differ when they were repeated in place.
     InPlaceDisturbed {
-        /// Their number.
+        /// The number of runs in a reused process that differed from a fresh process.
         runs: u64,
     },
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
 
-/// What the baseline runs and the native run showed.
+/// A notice about what the runs under the default schedule and the native run showed.
 #[derive(Clone, Debug, PartialEq)]
-pub enum BaselineNotice {
-    /// Some were stopped by the time limit.
+pub enum DefaultScheduleNotice {
+    /// Some runs under the default schedule were stopped by the time limit.
     Stopped {
-        /// How many.
+        /// The number of runs under the default schedule that the time limit stopped.
         stopped: usize,
-        /// Out of how many.
+        /// The total number of runs under the default schedule.
         all: usize,
-        /// Duration of the longest one that ended.
+        /// The duration of the longest run under the default schedule that ended by itself.
         longest: Duration,
     },
     /// The program does not end by itself.
     Bounded {
-        /// The scheduling points after which the baseline run was ended.
+        /// The number of scheduling points after which the run under the default schedule was ended.
         steps: u64,
     },
-    /// No thread was started.
+    /// The program never started a second thread.
     SingleThreaded,
-    /// They exit with a status other than 0.
+    /// The runs under the default schedule exit with a status other than 0.
     ExitStatus {
-        /// The status.
+        /// The exit status of the runs under the default schedule.
         status: i32,
         /// The last line of the error output.
         last_line: Option<String>,
     },
-    /// Some of them fail.
+    /// Some of the runs under the default schedule fail in this way.
     SomeFail(Harm),
-    /// All of them fail, and no other schedule passed.
+    /// All runs under the default schedule fail, and no other schedule passed.
     AllFail {
-        /// The failure.
+        /// How the runs under the default schedule fail.
         harm: Harm,
-        /// Runs under other schedules.
+        /// The number of runs that were made under other schedules, none of which passed.
         other_runs: u32,
         /// Whether the native run fails in the same way.
         natively: bool,
     },
-    /// All of them fail, and another schedule passes.
+    /// All runs under the default schedule fail, but another schedule passes.
     OtherSchedulePasses {
-        /// The failure.
+        /// How the runs under the default schedule fail.
         harm: Harm,
-        /// Replay token of the run that passes.
+        /// The token with which `deadheat replay` repeats the run that passes.
         token: String,
         /// The program's command line.
         command: String,
     },
     /// The native run failed in this way, or did not end.
     NativeRunFails(Option<Harm>),
-    /// They had different schedules.
+    /// Identical runs under the default schedule had different thread interleavings, so something outside the program affects them.
     NotRepeatable,
-    /// This many child processes die of a signal.
+    /// Under the default schedule, this many child processes die of a signal.
     ChildrenDie(usize),
-    /// They end differently when freed blocks are overwritten.
+    /// Runs under the default schedule end differently when freed blocks are overwritten, so the program reads freed or uninitialised
+    /// memory.
     DependsOnFreedMemory,
-    /// They use a freed block.
+    /// The program uses a freed block even under the default schedule.
     FreedUse(Box<FreedBlock>),
 }
 
@@ -204,22 +207,23 @@ pub enum BaselineNotice {
 pub enum Limit {
     /// Linked files that are not instrumented.
     UninstrumentedFiles(Vec<String>),
-    /// A file that has no list of what was linked into it.
+    /// This executable or library has no list of the files that were linked into it, so it may hold uninstrumented code.
     LinkedFilesUnknown(String),
     /// Loaded libraries that are not instrumented.
     UninstrumentedLibraries(Vec<String>),
     /// An instrumented library that the runtime cannot use.
     UnusableLibrary {
-        /// Its path.
+        /// The path of the instrumented library that the runtime cannot use.
         library: String,
-        /// The runtime's reason.
+        /// The runtime's reason why it cannot use the library.
         why: String,
     },
     /// A second run of detection ended differently from the first, so its list of pairs may be incomplete.
     DetectionNotRepeated,
     /// This program ran without deadheat's control.
     UncontrolledProgram(String),
-    /// A stopped run flagged memory, and no time was left to find the statements.
+    /// A run that was stopped had seen two threads access the same memory without a common lock, and no time was left to find the
+    /// statements.
     ConflictsNotExamined,
     /// An observed race is in a library that the test command has deleted or rebuilt.
     ObservedLibraryGone,
@@ -227,62 +231,62 @@ pub enum Limit {
     SanitizerCode,
     /// A call that the scheduler does not model.
     NotModelled {
-        /// Its name.
+        /// The name of the function that the scheduler does not model.
         call: String,
-        /// Maximum calls in one run.
+        /// The largest number of calls of the function in one run.
         count: u64,
     },
-    /// A call that bypasses the runtime.
+    /// Calls of this function do not reach deadheat's runtime, so the scheduler does not see them.
     NotIntercepted(String),
-    /// Runs may differ, for this reason.
+    /// Repeated runs with the same schedule may differ, for this reason.
     NotReplayable(String),
-    /// A table was full.
+    /// An internal table of the runtime was full, so entries were dropped.
     Capacity {
-        /// What it holds.
+        /// A description of the entries that the full table holds.
         what: String,
-        /// Maximum entries dropped in one run.
+        /// The largest number of entries that were dropped in one run.
         dropped: u64,
     },
-    /// A site could not be enabled.
+    /// The runtime could not patch an instrumented statement (a site) to enable race detection there.
     SiteNotPatched {
-        /// Number of its module.
+        /// The number of the executable or shared library that contains the statement.
         module: u16,
-        /// Its index there.
+        /// The index of the statement in its module's table of instrumented statements.
         site: u32,
     },
-    /// Annotations exempted this many accesses in one run.
+    /// Annotations in the program exempted this many accesses of one run from race detection.
     Exempted(u64),
-    /// This many accesses of one run had no shadow memory.
+    /// This many accesses of one run went to addresses without shadow memory, so races on them are not detected.
     NoShadow(u64),
-    /// This many records of one run were lost.
+    /// This many event records of one run were lost, because they did not fit in its record file.
     RecordsLost(u64),
-    /// A record file was damaged in this way.
+    /// The file in which a run records its events was damaged in this way.
     RecordsDamaged(String),
     /// This many predicted deadlocks were not tried.
     DeadlocksNotTried(usize),
-    /// This many sightings of misuses were dropped.
+    /// This many occurrences of misused synchronisation objects were dropped at an internal limit.
     MisusesDropped(u64),
 }
 
-/// What became of the warnings of the static analysis; each is counted once.
+/// How many warnings of the static analysis ended in each outcome when the program was run. Each warning is counted once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StaticWarnings {
-    /// Detection predicted them too.
+pub struct StaticWarningOutcomes {
+    /// The number of static warnings that dynamic race detection predicted too.
     pub predicted: usize,
-    /// Proven, though detection did not predict them.
+    /// The number of static warnings that runs proved, although dynamic race detection did not predict them.
     pub proven: usize,
-    /// Reached and tried, not proven.
+    /// The number of static warnings whose statements were reached and tried in runs, but not proven to race.
     pub tried: usize,
-    /// No run executed their statements.
+    /// The number of static warnings whose statements no run executed.
     pub unreached: usize,
-    /// No time was left for them.
+    /// The number of static warnings that were not tried because no time was left.
     pub untried: usize,
-    /// One of their statements is not instrumented.
+    /// The number of static warnings with a statement that is not instrumented.
     pub uninstrumented: usize,
 }
 
-impl From<BaselineNotice> for Notice {
-    fn from(notice: BaselineNotice) -> Notice {
+impl From<DefaultScheduleNotice> for Notice {
+    fn from(notice: DefaultScheduleNotice) -> Notice {
         Notice::Baseline(notice)
     }
 }
@@ -296,33 +300,34 @@ impl From<Limit> for Notice {
 json_as_text!(Notice, Notice::from_text);
 
 /// How the text of a [`Notice::Counter`] begins.
-const COUNTER: &str = "internal limit: ";
+const INTERNAL_LIMIT_PREFIX: &str = "internal limit: ";
 
 impl Notice {
     fn from_text(text: String) -> Notice {
-        match text.strip_prefix(COUNTER) {
+        match text.strip_prefix(INTERNAL_LIMIT_PREFIX) {
             Some(counter) => Notice::Counter(counter.into()),
             None if text == Limit::SanitizerCode.to_string() => Limit::SanitizerCode.into(),
             None => Notice::Text(text),
         }
     }
 
-    /// Whether the notice says that code has ThreadSanitizer's instrumentation in place of the pass.
+    /// Whether the notice says that some code has ThreadSanitizer's instrumentation instead of deadheat's, so that fewer bugs can be found
+    /// in it.
     pub fn is_weaker_mode(&self) -> bool {
         *self == Notice::Limit(Limit::SanitizerCode)
     }
 
-    fn is_counter(&self) -> bool {
+    fn is_internal_limit_count(&self) -> bool {
         match self {
-            Notice::Limit(limit) => limit.is_counter(),
-            Notice::Inputs(notice) => notice.is_counter(),
+            Notice::Limit(limit) => limit.is_internal_limit_count(),
+            Notice::Inputs(notice) => notice.is_internal_limit_counter(),
             notice => matches!(notice, Notice::Counter(_)),
         }
     }
 }
 
 impl Limit {
-    fn is_counter(&self) -> bool {
+    fn is_internal_limit_count(&self) -> bool {
         use Limit::*;
         matches!(
             self,
@@ -331,21 +336,23 @@ impl Limit {
     }
 }
 
-/// The notes to print. Without `verbose`, one note stands for all counters of internal limits.
-pub(crate) fn for_terminal(notices: &[Notice], verbose: bool) -> Vec<String> {
-    let shown = notices.iter().filter(|notice| verbose || !notice.is_counter());
-    /// A longer replay token would fill the screen.
-    const MAX_TOKEN: usize = 400;
+/// The texts of the notices to print. Without `verbose`, one line replaces all the notices that count what was dropped at internal limits.
+pub(crate) fn texts_to_print(notices: &[Notice], verbose: bool) -> Vec<String> {
+    let shown = notices
+        .iter()
+        .filter(|notice| verbose || !notice.is_internal_limit_count());
+    /// A replay token with more bytes than this would fill the screen, so it is printed only with `--verbose`.
+    const MAX_PRINTED_TOKEN_BYTES: usize = 400;
     let text = |notice: &Notice| match notice {
-        Notice::Baseline(BaselineNotice::OtherSchedulePasses { harm, token, .. })
-            if token.len() > MAX_TOKEN && !verbose =>
+        Notice::Baseline(DefaultScheduleNotice::OtherSchedulePasses { harm, token, .. })
+            if token.len() > MAX_PRINTED_TOKEN_BYTES && !verbose =>
         {
             format!(
                 "the program fails under the default schedule ({}), but a run under another schedule passes; --verbose gives its replay command",
                 failure(harm)
             )
         }
-        Notice::Run(run) if run.token.len() > MAX_TOKEN && !verbose => {
+        Notice::Run(run) if run.token.len() > MAX_PRINTED_TOKEN_BYTES && !verbose => {
             format!("{}; --verbose gives its replay command", run.oddity)
         }
         _ => notice.to_string(),
@@ -435,7 +442,7 @@ impl fmt::Display for Notice {
             Notice::PythonExtensions(modules) => write!(
                 f,
                 "races are detected in {}. The interpreter is modelled, and a race is proven only by pausing both threads at it",
-                crate::text::listed(modules)
+                crate::text::abbreviated_list(modules)
             ),
             Notice::TestsNotListed(test) => write!(
                 f,
@@ -491,16 +498,16 @@ impl fmt::Display for Notice {
             Notice::Suite(notice) => notice.fmt(f),
             Notice::Run(notice) => notice.fmt(f),
             Notice::Generated(notice) => notice.fmt(f),
-            Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
+            Notice::Counter(text) => write!(f, "{INTERNAL_LIMIT_PREFIX}{text}"),
             Notice::UnlistedCall(name) => write!(f, "the exhaustive search has no model of `{name}`, which a thread calls while others exist"),
             Notice::Text(text) => f.write_str(text),
         }
     }
 }
 
-impl fmt::Display for BaselineNotice {
+impl fmt::Display for DefaultScheduleNotice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const NOT_ATTRIBUTED: &str = "this is not attributed to a schedule";
+        const NOT_CAUSED_BY_SCHEDULE_TEXT: &str = "this is not attributed to a schedule";
         match self {
             Self::Stopped { stopped, all, .. } if stopped == all => f.write_str(
                 "no run under the default schedule ended, so only the beginning of a few runs was checked; give the program arguments with \
@@ -528,7 +535,7 @@ impl fmt::Display for BaselineNotice {
             }
             Self::SomeFail(harm) => write!(
                 f,
-                "the program already fails under the default schedule ({}); {NOT_ATTRIBUTED}",
+                "the program already fails under the default schedule ({}); {NOT_CAUSED_BY_SCHEDULE_TEXT}",
                 failure(harm)
             ),
             Self::AllFail {
@@ -543,7 +550,7 @@ impl fmt::Display for BaselineNotice {
                 let so = if *natively {
                     "it fails in the same way without deadheat, so fix that first"
                 } else {
-                    NOT_ATTRIBUTED
+                    NOT_CAUSED_BY_SCHEDULE_TEXT
                 };
                 write!(f, "; {so}")
             }
@@ -564,10 +571,10 @@ impl fmt::Display for BaselineNotice {
             Self::NotRepeatable => {
                 f.write_str("identical runs had different schedules, so something outside the program affects them and fewer bugs can be proven; use --setup to reset the files or services that it uses")
             }
-            Self::ChildrenDie(1) => write!(f, "under the default schedule a child process dies of a signal; {NOT_ATTRIBUTED}"),
+            Self::ChildrenDie(1) => write!(f, "under the default schedule a child process dies of a signal; {NOT_CAUSED_BY_SCHEDULE_TEXT}"),
             Self::ChildrenDie(n) => write!(
                 f,
-                "under the default schedule {n} child processes die of a signal; {NOT_ATTRIBUTED}"
+                "under the default schedule {n} child processes die of a signal; {NOT_CAUSED_BY_SCHEDULE_TEXT}"
             ),
             Self::DependsOnFreedMemory => f.write_str(
                 "runs end differently when freed blocks are overwritten, so the program reads freed or \
@@ -591,12 +598,12 @@ impl fmt::Display for BaselineNotice {
 
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_counter() {
-            f.write_str(COUNTER)?;
+        if self.is_internal_limit_count() {
+            f.write_str(INTERNAL_LIMIT_PREFIX)?;
         }
         match self {
             Limit::UninstrumentedFiles(files) => {
-                let (named, more) = files.split_at(files.len().min(MAX_NAMES));
+                let (named, more) = files.split_at(files.len().min(MAX_NAMES_PER_NOTICE));
                 write!(f, "uninstrumented code ({}", named.join(", "))?;
                 if !more.is_empty() {
                     write!(f, ", and {} more", more.len())?;
@@ -681,7 +688,7 @@ mod tests {
                 token: "x".repeat(length),
                 command: "./test".into(),
             };
-            for_terminal(&[Notice::Run(run.into())], verbose).concat()
+            texts_to_print(&[Notice::Run(run.into())], verbose).concat()
         };
         assert!(note(5000, false).ends_with("the output differs; --verbose gives its replay command"));
         assert!(note(5000, true).len() > 5000 && note(3, false).ends_with("deadheat replay xxx -- ./test"));

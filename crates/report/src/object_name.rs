@@ -3,7 +3,7 @@
 use crate::as_text::json_as_text;
 use std::fmt;
 
-/// What a lock, an atomic or other memory is called.
+/// The name by which a report refers to a lock, an atomic or other memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Name {
     /// A variable of the source.
@@ -27,7 +27,7 @@ pub struct Block {
     pub allocated_at: Option<String>,
 }
 
-/// What a thread waits for.
+/// The object or event that a blocked thread waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wanted {
     /// A lock, or an object that others signal.
@@ -52,7 +52,7 @@ json_as_text!(Wanted, |text| Wanted::from(text.as_str()));
 
 impl Name {
     /// The variable's name with its members, if this names a variable.
-    pub fn variable(&self) -> Option<&str> {
+    pub fn variable_name(&self) -> Option<&str> {
         match self {
             Name::Variable(path) => Some(path),
             _ => None,
@@ -60,7 +60,7 @@ impl Name {
     }
 
     /// Whether both names refer to the same object.
-    pub fn is_same(&self, other: &Name) -> bool {
+    pub fn names_same_object(&self, other: &Name) -> bool {
         match (self, other) {
             (Name::Address(own, _), Name::Address(other, _)) => own == other,
             _ => self == other,
@@ -193,9 +193,9 @@ mod tests {
         let text = "read-write lock at 0x10 (offset 8 of a block of 48 bytes allocated at (x).c:3) behind thread T2, which waits to write";
         let wanted = Wanted::from(text);
         assert_eq!((wanted.kind(), wanted.to_string().as_str()), ("read-write lock", text));
-        assert!(wanted.name().unwrap().is_same(&Name::Address(0x10, None)));
+        assert!(wanted.name().unwrap().names_same_object(&Name::Address(0x10, None)));
         assert_eq!(Wanted::from("the end of thread T3"), Wanted::Join(3));
-        assert_eq!(Name::from("`a.b`").variable(), Some("a.b"));
+        assert_eq!(Name::from("`a.b`").variable_name(), Some("a.b"));
         for odd in ["time to pass", "at 0x010", "mutex at 0x", "`", "the end of thread T+1"] {
             assert_eq!(Wanted::from(odd).to_string(), odd);
             assert_eq!(Name::from(odd), Name::Text(odd.into()));

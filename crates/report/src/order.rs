@@ -3,43 +3,43 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How JSON's `outcome` begins if a statement that reads and writes came apart.
-const TORN: &str = "between the other's read and its write: ";
-/// How the sentences began for runs that did not fail.
-const NO_FAILURE: [&str; 3] = ["the program exits", "the program is ended", "the run was stopped"];
+/// The prefix of JSON's `outcome` if an access came between the read and the write of the other thread's statement.
+const INTERLEAVED_UPDATE_OUTCOME_PREFIX: &str = "between the other's read and its write: ";
+/// The prefixes of the `outcome` sentences that older versions wrote for runs that did not fail.
+const NO_FAILURE_OUTCOME_PREFIXES: [&str; 3] = ["the program exits", "the program is ended", "the run was stopped"];
 
-/// What one order of the accesses does.
+/// The result of executing two racing accesses in one of their two orders.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(from = "StoredOrder", into = "StoredOrder")]
 pub struct Order {
     /// Role of the access that goes first.
     pub first: String,
-    /// The bytes before both, as a little-endian number.
+    /// The bytes in memory before both racing accesses, as a little-endian number.
     pub before: Option<String>,
-    /// The bytes after both.
+    /// The bytes in memory after both racing accesses, as a little-endian number.
     pub after: Option<String>,
     /// How the run ended.
     pub outcome: String,
-    /// Whether that end is a failure other than an exit status.
+    /// Whether the run ended in a failure other than an exit status.
     pub fails: bool,
     /// Whether the first access came between the read and the write of the other statement.
     pub torn: bool,
 }
 
-/// What one order of the accesses does.
+/// The result of executing two racing accesses in one of their two orders.
 #[derive(Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 struct StoredOrder {
     /// Role of the access that goes first.
     first: String,
-    /// The bytes before both, as a little-endian number.
+    /// The bytes in memory before both racing accesses, as a little-endian number.
     before: Option<String>,
-    /// The bytes after both.
+    /// The bytes in memory after both racing accesses, as a little-endian number.
     after: Option<String>,
     /// How the run ended.
     outcome: String,
-    /// Whether that end is a failure other than an exit status.
+    /// Whether the run ended in a failure other than an exit status.
     fails: Option<bool>,
     /// Whether the first access came between the read and the write of the other statement.
     torn: Option<bool>,
@@ -47,12 +47,12 @@ struct StoredOrder {
 
 impl From<StoredOrder> for Order {
     fn from(stored: StoredOrder) -> Order {
-        let after_torn = stored.outcome.strip_prefix(TORN);
+        let after_torn = stored.outcome.strip_prefix(INTERLEAVED_UPDATE_OUTCOME_PREFIX);
         let end = after_torn.unwrap_or(&stored.outcome);
         Order {
             fails: stored
                 .fails
-                .unwrap_or_else(|| !NO_FAILURE.iter().any(|start| end.starts_with(start))),
+                .unwrap_or_else(|| !NO_FAILURE_OUTCOME_PREFIXES.iter().any(|start| end.starts_with(start))),
             torn: stored.torn.unwrap_or(after_torn.is_some()),
             first: stored.first,
             before: stored.before,
@@ -65,7 +65,15 @@ impl From<StoredOrder> for Order {
 impl From<Order> for StoredOrder {
     fn from(order: Order) -> StoredOrder {
         StoredOrder {
-            outcome: format!("{}{}", if order.torn { TORN } else { "" }, order.outcome),
+            outcome: format!(
+                "{}{}",
+                if order.torn {
+                    INTERLEAVED_UPDATE_OUTCOME_PREFIX
+                } else {
+                    ""
+                },
+                order.outcome
+            ),
             first: order.first,
             before: order.before,
             after: order.after,
@@ -90,7 +98,12 @@ mod tests {
         let old = |outcome: &str| flags(json!({ "first": "first", "outcome": outcome }));
         assert_eq!(old("the program exits with status 0"), (false, false));
         assert_eq!(old("crash: SIGSEGV"), (true, false));
-        assert_eq!(old(&format!("{TORN}the program exits with status 1")), (false, true));
+        assert_eq!(
+            old(&format!(
+                "{INTERLEAVED_UPDATE_OUTCOME_PREFIX}the program exits with status 1"
+            )),
+            (false, true)
+        );
         let new = json!({ "first": "first", "outcome": "any words", "fails": false, "torn": true });
         assert_eq!(flags(new), (false, true));
     }

@@ -6,7 +6,7 @@ use crate::words;
 use deadheat_model::Evidence;
 
 /// How often the finding was reproduced, and what proves it.
-pub fn evidence(finding: &Finding, verbose: bool) -> String {
+pub fn describe_evidence(finding: &Finding, verbose: bool) -> String {
     let (hits, tries) = (finding.hits, words::count(finding.tries.into(), "run"));
     let (directed_hits, directed) = finding.share();
     let interval = Interval::wilson(directed_hits, directed).filter(|_| verbose);

@@ -7,22 +7,22 @@ use std::path::Path;
 
 /// A copy of the finding in which the control characters of all strings are escaped.
 pub fn sanitised(finding: &Finding) -> Finding {
-    fn sanitise(value: &mut Value) {
+    fn escape_control_characters(value: &mut Value) {
         match value {
             Value::String(text) => *text = printable(text),
-            Value::Array(items) => items.iter_mut().for_each(sanitise),
-            Value::Object(fields) => fields.values_mut().for_each(sanitise),
+            Value::Array(items) => items.iter_mut().for_each(escape_control_characters),
+            Value::Object(fields) => fields.values_mut().for_each(escape_control_characters),
             _ => {}
         }
     }
     let mut value = serde_json::to_value(finding).unwrap_or_default();
-    sanitise(&mut value);
+    escape_control_characters(&mut value);
     // Not `from_value`: each kind of reader compiles the deserialiser of findings again.
     serde_json::from_slice(value.to_string().as_bytes()).unwrap_or_else(|_| finding.clone())
 }
 
 /// The crate or the fetched project that a frame is in: `tokio 1.55.0`, `fmt`.
-pub(crate) fn dependency(frame: &Frame) -> Option<String> {
+pub(crate) fn dependency_name(frame: &Frame) -> Option<String> {
     let path = Path::new("/").join(frame.path());
     let after = |marker: &str, skipped: usize| path.to_str()?.split_once(marker)?.1.split('/').nth(skipped);
     if let Some(release) = after("/registry/src/", 1) {
@@ -88,8 +88,11 @@ mod tests {
     fn a_dependency_is_named_by_its_crate() {
         let library = frame("/user/.cargo/registry/src/index/sha-1-0.1.0-rc.1/src/raw.rs");
         assert_eq!(place(&library), "sha-1-0.1.0-rc.1/src/raw.rs:7");
-        assert_eq!(dependency(&library).as_deref(), Some("sha-1 0.1.0-rc.1"));
-        assert_eq!(dependency(&frame("_deps/fmt-src/format.cc")).as_deref(), Some("fmt"));
-        assert_eq!(dependency(&frame("src/lib.rs")), None);
+        assert_eq!(dependency_name(&library).as_deref(), Some("sha-1 0.1.0-rc.1"));
+        assert_eq!(
+            dependency_name(&frame("_deps/fmt-src/format.cc")).as_deref(),
+            Some("fmt")
+        );
+        assert_eq!(dependency_name(&frame("src/lib.rs")), None);
     }
 }

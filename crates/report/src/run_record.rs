@@ -1,12 +1,12 @@
 //! The evidence that is required to call a hunt complete or a test clean.
 //!
-//! Other crates cannot make a [`Complete`] that is true, or a passing [`TestStatus`](crate::test_result::TestStatus), except
+//! Other crates cannot make a [`CompletenessVerdict`] that is true, or a passing [`TestStatus`](crate::test_result::TestStatus), except
 //! from a [`RunRecord`]. So code that forgets to supply one gets an incomplete result.
 
 use crate::completeness::Remaining;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// What the runs of one program with one input have established. It has no default, so each fact must be stated.
+/// The facts that the runs of one program with one input have established. The type has no default, so each fact must be stated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunRecord {
     /// A run that was checked for races came to its end.
@@ -17,15 +17,15 @@ pub struct RunRecord {
     pub has_all_threads: bool,
     /// The runs loaded the libraries that the test had when its command ran it.
     pub has_same_libraries: bool,
-    /// Whatever judges the test's output would have accepted that of every passing run.
+    /// The script or harness that checks the test's output would have accepted the output of every passing run.
     pub has_checked_output: bool,
-    /// The search ended because its share of the default budget was spent.
-    pub has_had_share: bool,
+    /// The search ended because this test's part of the default budget was spent.
+    pub has_spent_default_budget: bool,
 }
 
 impl RunRecord {
     /// Adds to `remaining` a reason for each fact that this record lacks for a complete result.
-    pub(crate) fn add_gaps(self, remaining: &mut Vec<Remaining>) {
+    pub(crate) fn add_incompleteness_reasons(self, remaining: &mut Vec<Remaining>) {
         // Another reason, such as an interrupt, says why no run has ended.
         let is_explained = !self.has_ended && !remaining.is_empty();
         let gaps = [
@@ -43,13 +43,13 @@ impl RunRecord {
     }
 }
 
-/// Whether a hunt, or a sum of hunts, is complete. JSON has it as a Boolean.
+/// Whether a hunt (the search for bugs in one program), or several hunts together, did all planned work. JSON has it as a Boolean.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Complete(Option<bool>);
+pub struct CompletenessVerdict(Option<bool>);
 
-impl Complete {
-    pub(crate) fn new(is_complete: bool) -> Complete {
-        Complete(Some(is_complete))
+impl CompletenessVerdict {
+    pub(crate) fn new(is_complete: bool) -> CompletenessVerdict {
+        CompletenessVerdict(Some(is_complete))
     }
 
     /// Whether the hunt is complete. False if no verdict has been given.
@@ -58,31 +58,31 @@ impl Complete {
     }
 
     /// Whether no verdict on completeness has been given yet.
-    pub(crate) fn is_open(self) -> bool {
+    pub(crate) fn is_undecided(self) -> bool {
         self.0.is_none()
     }
 
     /// Combines the verdicts of two hunts: the sum is incomplete if either is. A hunt without a verdict is ignored.
-    pub(crate) fn and(self, other: Complete) -> Complete {
-        Complete(self.0.into_iter().chain(other.0).min())
+    pub(crate) fn combined_with(self, other: CompletenessVerdict) -> CompletenessVerdict {
+        CompletenessVerdict(self.0.into_iter().chain(other.0).min())
     }
 }
 
-impl PartialEq for Complete {
-    fn eq(&self, other: &Complete) -> bool {
+impl PartialEq for CompletenessVerdict {
+    fn eq(&self, other: &CompletenessVerdict) -> bool {
         self.get() == other.get()
     }
 }
 
-impl Serialize for Complete {
+impl Serialize for CompletenessVerdict {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bool(self.get())
     }
 }
 
-impl<'de> Deserialize<'de> for Complete {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Complete, D::Error> {
-        bool::deserialize(deserializer).map(Complete::new)
+impl<'de> Deserialize<'de> for CompletenessVerdict {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<CompletenessVerdict, D::Error> {
+        bool::deserialize(deserializer).map(CompletenessVerdict::new)
     }
 }
 
@@ -91,13 +91,13 @@ pub(crate) mod tests {
     use super::*;
     use crate::stats::Stats;
 
-    pub(crate) const PASSED: RunRecord = RunRecord {
+    pub(crate) const PASSING_RUN_RECORD: RunRecord = RunRecord {
         has_ended: true,
         has_passed: true,
         has_all_threads: true,
         has_same_libraries: true,
         has_checked_output: true,
-        has_had_share: false,
+        has_spent_default_budget: false,
     };
 
     #[test]
@@ -110,10 +110,10 @@ pub(crate) mod tests {
                 has_all_threads: has(2),
                 has_same_libraries: has(3),
                 has_checked_output: has(4),
-                has_had_share: false,
+                has_spent_default_budget: false,
             };
             let mut stats = Stats::default();
-            stats.conclude(record, Vec::new());
+            stats.decide_completeness(record, Vec::new());
             assert_eq!(
                 (stats.complete.get(), stats.remaining.is_empty()),
                 (lacking == 0, lacking == 0)
@@ -122,7 +122,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_sum_of_nothing_is_not_complete() {
+    fn merged_empty_stats_are_incomplete() {
         let mut sum = Stats::default();
         sum.take_in(Stats::default());
         assert!(!sum.complete.get());

@@ -1,4 +1,5 @@
-//! Generated tests in a report: the scenario of a finding, and how many scenarios a test had.
+//! Generated tests in a report: the scenario (the calls that each thread makes on the tested object) that shows a finding, and how many
+//! scenarios were searched.
 
 mod library;
 mod source;
@@ -10,35 +11,37 @@ pub use source::regression_test;
 use crate::text::count;
 use serde::{Deserialize, Serialize};
 
-/// The scenario of a generated test that shows a finding.
+/// The scenario of a generated test that shows a finding: the calls that each thread makes on the tested object, and their results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Scenario {
-    /// As the test's `scenario` method takes it.
+    /// The scenario in the text form that the generated test's `scenario` method accepts.
     pub text: String,
-    /// Its calls: the prefix, each thread, and the suffix. Other fields name a call by its index here.
+    /// All calls: those before the threads start, those of each thread, then those after them. Other fields name a call by its index here.
     pub calls: Vec<Call>,
-    /// How many threads it has.
+    /// The number of concurrent threads in the scenario.
     pub threads: usize,
-    /// What serial runs have against the execution, if they have anything.
+    /// How the execution differs from all serial runs of the same calls, if it does.
     pub violation: Option<Violation>,
-    /// The operations to which that is attributed, for wrong results with the beginning of each.
+    /// The operations to which the violation is attributed. For wrong results, each comes with the beginning of its result.
     pub blamed: Vec<String>,
     /// The different outcomes of serial runs, with one entry for each call.
     pub allowed: Vec<Vec<Outcome>>,
-    /// If a serial run has the same results: pairs of calls of which the first returned before the second began, and not in that run.
+    /// If a serial run has the same results: pairs of calls where the first returned before the second began in this execution, but not in
+    /// that serial run.
     pub order: Vec<(usize, usize)>,
-    /// Each of these would make the execution pass.
+    /// Rules that the test could declare, each of which would make the execution pass.
     pub exemptions: Vec<Exemption>,
     /// The source of a test with only this scenario, if the generated test's source could be read.
     pub test: Option<String>,
-    /// A call that stays blocked, although it returns if it is started afresh.
+    /// The index of a call that stays blocked, although it returns if it is started again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restarted: Option<usize>,
-    /// The structure's state is right. A call has only failed, or observed a state that never was, while another was under way.
+    /// Whether the tested structure's state is correct, and a call only failed, or observed a state that never existed, while another call
+    /// was in progress.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_not_atomic: bool,
-    /// Where the generated test is.
+    /// The source location of the generated test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
 }
@@ -53,30 +56,30 @@ pub struct Source {
     pub line: u32,
 }
 
-/// One call of a scenario.
+/// One call that a generated test makes on the tested object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Call {
-    /// 0 for the prefix, then the number of its thread, and one more for the suffix.
+    /// Who makes the call: 0 before the threads start, the thread's number from 1, or the thread count plus one after the threads end.
     pub part: usize,
     /// The operation with its arguments.
     pub call: String,
-    /// What it did in the execution that shows the finding.
+    /// The result of the call in the execution that shows the finding.
     pub outcome: Outcome,
 }
 
-/// How far a call came.
+/// Whether a call of a generated test was made, and how it ended.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "state", content = "result", rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It was not reached.
+    /// The call was not reached.
     NotCalled,
-    /// It did not return.
+    /// The call did not return.
     Pending,
-    /// It returned this.
+    /// The call returned this value.
     Returned(String),
-    /// It panicked with this message.
+    /// The call panicked with this message.
     Panicked(String),
 }
 
@@ -85,67 +88,67 @@ pub enum Outcome {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Violation {
-    /// In its results.
+    /// No serial run gives the same results in an order that agrees with real time.
     NotLinearizable,
     /// A call stays blocked.
     Blocked,
-    /// A payload is never dropped.
+    /// A value that the test passed to the tested structure is never dropped.
     Leak,
 }
 
-/// A rule that a test can state.
+/// A rule with which a generated test allows behaviour that would otherwise be reported as a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "rule", rename_all = "kebab-case")]
 pub enum Exemption {
     /// The operation may give a result that begins with this text, without a reason or an effect.
     MayFail {
-        /// Its name.
+        /// The name of the operation that may fail.
         operation: String,
-        /// The beginning.
+        /// The beginning of the result that the operation gives when it fails.
         result: String,
     },
     /// The operation's result is not compared.
     IgnoreResult {
-        /// Its name.
+        /// The name of the operation whose result is ignored.
         operation: String,
     },
     /// No result is compared.
     IgnoreResults,
-    /// Payloads may outlive the structure.
+    /// Values that the test passed to the tested structure may outlive it.
     MayLeak,
     /// A call of the operation may stay blocked although a new one would return.
     MayBlock {
-        /// Its name.
+        /// The name of the operation that may stay blocked.
         operation: String,
     },
 }
 
-/// What the search of generated tests has covered.
+/// The number and size of the scenarios (combinations of concurrent calls) that were searched in generated tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Scenarios {
-    /// The scenarios that were searched.
+    /// The number of scenarios (combinations of concurrent calls) that were searched.
     pub tried: u32,
-    /// Those of which every execution was made.
+    /// The number of scenarios for which every possible execution was run.
     pub exhaustive: u32,
-    /// The most threads of one.
+    /// The largest number of threads in one scenario.
     pub max_threads: u32,
-    /// The most calls in the threads of one.
+    /// The largest number of calls that the threads of one scenario make together.
     pub max_calls: u32,
-    /// Further candidates that had only serial runs, because they added fewer new pairs of calls.
+    /// The number of candidate scenarios that were only run serially, because they added fewer new pairs of calls than others.
     pub passed_over: u32,
-    /// The most guards and futures that one thread had at once.
+    /// The largest number of guards and futures that one thread held at once.
     #[serde(default)]
     pub max_guards: u32,
-    /// The most different keys of one. Every argument that is not a unique payload counts as a key.
+    /// The largest number of distinct keys in one scenario. Every argument that is not a unique payload value counts as a key.
     #[serde(default)]
     pub max_keys: u32,
 }
 
 impl Scenarios {
-    /// The figures of two searches.
-    pub fn plus(self, other: Scenarios) -> Scenarios {
+    /// Combines the statistics of two searches: adds the counts, and keeps the larger of each maximum.
+    pub fn merged_with(self, other: Scenarios) -> Scenarios {
         Scenarios {
             tried: self.tried + other.tried,
             exhaustive: self.exhaustive + other.exhaustive,
@@ -157,8 +160,8 @@ impl Scenarios {
         }
     }
 
-    /// `120 scenarios of up to 3 threads and 6 concurrent calls, 80 of them exhaustively`.
-    pub fn words(&self) -> String {
+    /// A summary for reports, such as `120 scenarios of up to 3 threads and 6 concurrent calls, 80 of them exhaustively`.
+    pub fn summary_text(&self) -> String {
         if self.tried == 0 {
             return "no scenario".into();
         }

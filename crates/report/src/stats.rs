@@ -4,32 +4,32 @@ use crate::accepted::Accepted;
 use crate::completeness::{InputCoverage, Remaining, Search};
 use crate::concurrency::summary;
 use crate::frame::Frame;
-use crate::run_record::{Complete, RunRecord};
+use crate::run_record::{CompletenessVerdict, RunRecord};
 use crate::stop::Stop;
 use crate::suppression::Suppressions;
 use serde::{Deserialize, Serialize};
 
-/// What the work amounted to.
+/// The statistics of a command: its runs, times and coverage, and whether its search was complete.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Stats {
     /// Runs of the program.
     pub runs: u64,
-    /// Seconds.
+    /// The duration of the work, in seconds.
     pub seconds: f64,
-    /// Schedules under which phase 1 looked.
+    /// The number of schedules under which race detection (phase 1) ran.
     pub schedules: u32,
-    /// Candidate pairs.
+    /// The number of race candidates: pairs of statements that were predicted to race.
     pub candidates: u32,
-    /// Different causes that they may have: two functions and an object; 0 unknown.
+    /// The number of distinct possible causes of the candidates, where a cause is two functions and an object; 0 if unknown.
     #[serde(default)]
     pub causes: u32,
-    /// Candidates that are settled.
+    /// The number of bug candidates that are resolved, and so need no further runs.
     pub settled: u32,
-    /// Candidates that no run was directed at.
+    /// The number of bug candidates that no run tried to reproduce.
     #[serde(default)]
     pub untried: u32,
-    /// Runs that were stopped and say nothing.
+    /// The number of runs that were stopped before their end, and so have no result.
     pub inconclusive: u32,
     /// Candidates and findings that are left out since a suppression matches them.
     #[serde(default)]
@@ -37,35 +37,35 @@ pub struct Stats {
     /// Whether the work was cut short, and by what.
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub stopped: Option<Stop>,
-    /// Whether a hunt finished its search. Always false for commands that do not hunt.
+    /// Whether the search for bugs finished. Always false for commands that do not search for bugs.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schemars(with = "bool"))]
-    pub complete: Complete,
-    /// Whether a suite is not complete only because tests have had their share of its price.
+    pub complete: CompletenessVerdict,
+    /// Whether the only reason why a suite is not complete is that tests have spent their part of its default budget.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub checked: bool,
-    /// The price of a suite, if any of its tests has one.
+    /// The default CPU budget of a suite and the part of it that was spent, if any of its tests has such a budget.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<Price>,
-    /// What the verdict of a single hunt rests on.
+    /// The facts about the runs of one program and input from which `complete` was decided.
     #[serde(skip)]
     pub record: Option<RunRecord>,
-    /// Whether it is complete, and every execution within the bounds of `executions` was made and passed.
+    /// Whether the search is complete, and every execution within the bounds of `executions` was run and passed.
     #[serde(default)]
     pub exhaustive: bool,
-    /// What the exhaustive search has covered. Missing if no hunted program has threads.
+    /// What the exhaustive search has covered. Missing if no tested program has threads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executions: Option<crate::executions::Executions>,
     /// What the search of generated tests has covered. Missing if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenarios: Option<crate::scenario::Scenarios>,
-    /// Why a hunt is incomplete. Empty if it is complete, and for commands that do not hunt.
+    /// Why the search for bugs is incomplete. Empty if it is complete, and for commands that do not search for bugs.
     #[serde(default)]
     pub remaining: Vec<Remaining>,
     /// Coverage of the schedule search.
     #[serde(default)]
     pub search: Search,
-    /// The effort of the hunt; of several, the least.
+    /// The effort level of the search for bugs; for several searches, the lowest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effort: Option<crate::completeness::Effort>,
     /// Coverage of inputs, with `--inputs` or `--explore`.
@@ -77,35 +77,36 @@ pub struct Stats {
     /// Seconds of phase 1: detection under all schedules.
     #[serde(default)]
     pub detecting_seconds: f64,
-    /// Seconds of phase 2 and all that follows it: confirming, undirected runs, minimising.
+    /// Seconds of phase 2 and all that follows it: confirming candidates, running random schedules, and minimising.
     #[serde(default)]
     pub confirming_seconds: f64,
-    /// Of these, the seconds of the runs that look for atomicity and order violations.
+    /// The part of `confirming_seconds` that was spent on runs that look for atomicity and order violations.
     #[serde(default)]
     pub exploring_seconds: f64,
-    /// Seconds spent on proving, explaining and minimising findings, which a suite's price leaves out. Tries that prove nothing do not count.
+    /// Seconds spent on proving, explaining and minimising findings, which a suite's default budget excludes. Attempts that prove nothing
+    /// do not count.
     #[serde(default)]
     pub proving_seconds: f64,
-    /// The CPU seconds without proofs that a suite was expected to take, after its first runs.
+    /// The CPU seconds that a suite was expected to take, as estimated after its first runs. The time to prove findings is excluded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected_seconds: Option<f64>,
     /// Runs without deadheat, where more than one was asked for.
     #[serde(default)]
     pub plain_runs: u32,
-    /// Those of them that ended badly.
+    /// The number of runs without deadheat (`plain_runs`) that failed.
     #[serde(default)]
     pub plain_failures: u32,
-    /// Number of the first run that ended badly, from phase 1's first run on; none if none did. With several runs at the
-    /// same time those that end first are counted first, so it may differ from hunt to hunt.
+    /// The number of the first run that failed, counted from the first detection run; none if no run failed. Parallel runs are counted in
+    /// the order in which they end, so the number may differ between invocations.
     #[serde(default)]
     pub first_failure: Option<u64>,
     /// Candidates for atomicity violations whose runs all passed. Only reports of earlier versions have any.
     #[serde(default)]
     pub harmless: Vec<AtomicityCandidate>,
-    /// What an exploration of inputs came to, if there was one.
+    /// The statistics of the search for new inputs, if there was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exploration: Option<Exploration>,
-    /// With `--baseline`: what became of each proven finding of the baseline.
+    /// With `--baseline`: the current status of each proven finding that the baseline file accepts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Vec<Accepted>>,
     /// The kinds of search that had to stay off, each with its cause.
@@ -115,28 +116,29 @@ pub struct Stats {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(serialize_with = "summary::serialize", deserialize_with = "summary::deserialize")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<summary::Summary>"))]
-    pub concurrency: Option<crate::concurrency::Concurrency>,
-    /// The [`crate::cause::command`] of each hunt, and whether that hunt was complete.
+    pub concurrency: Option<crate::concurrency::ConcurrencyCoverage>,
+    /// The [`crate::cause::command`] of each search for bugs, and whether that search was complete.
     #[serde(skip)]
     pub commands: Vec<(String, bool)>,
-    /// The suppressions that the hunts applied.
+    /// The suppression rules that were applied during the search for bugs.
     #[serde(skip)]
     pub suppressions: Suppressions,
 }
 
-/// What a suite may cost without its proofs, and what it has cost. Both are computed from what runs have counted, and are not measured.
+/// The default CPU budget of a suite, which excludes the time to prove findings, and the part spent. Both are computed from event counts of
+/// the runs, not measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Price {
-    /// The price, in CPU seconds.
+    /// The default budget of the suite, in CPU seconds.
     pub seconds: f64,
-    /// The part of it that was spent.
+    /// The CPU seconds of the default budget that were spent.
     pub spent_seconds: f64,
 }
 
 impl Price {
-    /// For a line of text.
-    pub fn words(&self) -> String {
+    /// A phrase for reports that gives the budget and the percentage of it that was spent.
+    pub fn summary_text(&self) -> String {
         format!(
             "{:.0} % of the price of {:.1} s spent",
             100.0 * self.spent_seconds / self.seconds,
@@ -145,84 +147,85 @@ impl Price {
     }
 }
 
-/// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
+/// Locks or atomics that one thread accesses more than once, and that other threads use too. The repeated accesses may be meant to be one
+/// atomic step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AtomicityCandidate {
-    /// Where a thread came to one of them again, innermost frame first.
+    /// The stack of the thread's repeated access to the lock or atomic, innermost frame first.
     pub stack: Vec<Frame>,
-    /// Runs in which threads were held back there for others to come between.
+    /// The number of runs in which threads were paused at that access, so that other threads could run in between.
     pub tries: u32,
 }
 
-/// An exploration of inputs, in figures.
+/// The statistics of an exploration, which searches for new inputs by symbolic execution and mutation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Exploration {
     /// Inputs that were run.
     pub inputs: u64,
-    /// Different paths that they took.
+    /// The number of distinct execution paths that the inputs took.
     pub paths: u64,
-    /// Hash of the path constraints of all these inputs, in order: the same in each repetition.
+    /// A hash of the path constraints of all inputs that were run, in order. It is the same whenever the exploration is repeated.
     #[serde(default)]
     pub digest: String,
-    /// Turns that no input takes on their paths.
+    /// The number of branch flips that no input can achieve.
     pub infeasible: u64,
-    /// Questions that the solver gave up.
+    /// The number of queries that the solver gave up on.
     pub undecided: u64,
-    /// Questions to the solver, in this run of deadheat.
+    /// The number of solver queries in this invocation of deadheat.
     pub queries: u64,
-    /// Conflicts that it met.
+    /// The number of conflicts that the solver encountered.
     pub conflicts: u64,
-    /// Inputs that were made by changing others by chance, and run without expressions.
+    /// The number of inputs that were made by random mutation, and run without symbolic expressions.
     #[serde(default)]
     pub made_by_chance: u64,
-    /// What was pruned.
+    /// The statistics of path pruning.
     pub pruning: Pruning,
 }
 
-/// Turns of paths that were not asked for.
+/// The statistics of path pruning: branch flips for which the solver was not queried, because other paths cover them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Pruning {
-    /// `off`, `branch` or `race-safe`.
+    /// The pruning mode: `off`, `branch` or `race-safe`.
     pub mode: String,
-    /// The turns.
+    /// The number of branch flips that were skipped.
     pub turns: u64,
-    /// The paths.
+    /// The number of paths whose branch flips were skipped.
     pub paths: u64,
-    /// Paths that were pruned and taken up again.
+    /// The number of pruned paths that were later resumed.
     pub taken_back: u64,
-    /// Runs that accessed too much to take part.
+    /// The number of runs that made too many memory accesses to take part in pruning.
     pub too_large: u64,
-    /// Questions to the solver that pruning took.
+    /// The number of solver queries that pruning took.
     pub queries: u64,
 }
 
 impl Stats {
-    /// Records the verdict of a hunt: it is complete if its record lacks nothing, and nothing else remains.
-    pub fn conclude(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
-        record.add_gaps(&mut remaining);
-        (self.complete, self.record) = (Complete::new(remaining.is_empty()), Some(record));
+    /// Records whether a search for bugs is complete, which it is if `record` lacks no fact and `remaining` is empty.
+    pub fn decide_completeness(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
+        record.add_incompleteness_reasons(&mut remaining);
+        (self.complete, self.record) = (CompletenessVerdict::new(remaining.is_empty()), Some(record));
         self.remaining = remaining;
-        self.update_exhaustive();
+        self.recompute_exhaustive_flag();
     }
 
-    /// Records that a job without any hunt had nothing to hunt in, as an empty shard has.
-    pub fn conclude_if_empty(&mut self) {
-        if self.complete.is_open() {
-            self.complete = Complete::new(self.remaining.is_empty());
+    /// If no search has decided on completeness, as in an empty shard, marks the job as complete unless a reason against that is recorded.
+    pub fn decide_completeness_if_unset(&mut self) {
+        if self.complete.is_undecided() {
+            self.complete = CompletenessVerdict::new(self.remaining.is_empty());
         }
     }
 
     /// Adds a reason why the job is incomplete.
-    pub fn leave(&mut self, reason: Remaining) {
-        (self.complete, self.exhaustive, self.checked) = (Complete::new(false), false, false);
-        reason.add_to(&mut self.remaining);
+    pub fn mark_incomplete(&mut self, reason: Remaining) {
+        (self.complete, self.exhaustive, self.checked) = (CompletenessVerdict::new(false), false, false);
+        reason.merge_into(&mut self.remaining);
     }
 
     /// Derives `exhaustive` from `complete` and `executions`.
-    pub fn update_exhaustive(&mut self) {
-        self.exhaustive = self.complete.get() && self.executions.is_some_and(|executions| executions.are_all());
+    pub fn recompute_exhaustive_flag(&mut self) {
+        self.exhaustive = self.complete.get() && self.executions.is_some_and(|executions| executions.is_exhaustive());
     }
 }

@@ -55,18 +55,18 @@ pub enum Trouble {
 
 impl Trouble {
     /// Wraps the message of an error in `Trouble::Error`.
-    pub fn of(error: impl fmt::Display) -> Trouble {
+    pub fn from_error(error: impl fmt::Display) -> Trouble {
         Trouble::Error(error.to_string())
     }
 
     /// Whether the trouble concerns only some tests or shards. Findings in the others then still decide the exit status.
     pub fn is_partial(&self) -> bool {
         use Trouble::{CommandFailed, ShardsWithoutResult, TestsNotExamined};
-        self.is_result() || matches!(self, TestsNotExamined(_) | ShardsWithoutResult(_) | CommandFailed(_))
+        self.is_tests_not_passed() || matches!(self, TestsNotExamined(_) | ShardsWithoutResult(_) | CommandFailed(_))
     }
 
     /// Whether the trouble only summarises the results of tests, and so does not mean that the command ended early.
-    pub fn is_result(&self) -> bool {
+    pub fn is_tests_not_passed(&self) -> bool {
         matches!(self, Trouble::TestsNotPassed { .. })
     }
 }
@@ -179,7 +179,7 @@ impl fmt::Display for Stop {
 
 impl Stop {
     /// The reason as the terminal shows it. Unlike the text in JSON, this wording may change.
-    pub(crate) fn for_terminal(&self) -> String {
+    pub(crate) fn terminal_text(&self) -> String {
         match self {
             Stop::Tries => "the runs that --runs allows are used up".into(),
             Stop::ExploredInputsLeftOut { left, interrupted } => {

@@ -6,7 +6,7 @@ use crate::text::who;
 use serde::{Deserialize, Serialize};
 
 /// Types whose async functions wait for a lock.
-const LOCKS: [&str; 3] = ["mutex", "rwlock", "semaphore"];
+const ASYNC_LOCK_TYPE_NAMES: [&str; 3] = ["mutex", "rwlock", "semaphore"];
 
 /// A suspended task. Tasks that were spawned at one place and are suspended at the same stack are listed once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,17 +14,17 @@ const LOCKS: [&str; 3] = ["mutex", "rwlock", "semaphore"];
 pub struct Task {
     /// The user's outermost async function or coroutine.
     pub function: String,
-    /// The library's async function that it awaits; null for a future or awaiter that is written without one.
+    /// The library's async function that the task awaits; null for a future or awaiter that is written without one.
     pub awaits: Option<String>,
-    /// Where it is suspended, innermost frame first, without the executor's frames.
+    /// The stack at which the task is suspended, innermost frame first, without the executor's frames.
     pub stack: Vec<Frame>,
-    /// Its number in the trace, if it has a step there.
+    /// The task's number in the finding's trace, if the trace has a step of this task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<u32>,
-    /// Where it was spawned; empty if it is not on the heap, as under `block_on`.
+    /// The stack at which the task was spawned; empty if the task is not on the heap, as under `block_on`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spawned: Vec<Frame>,
-    /// Who has taken the lock that it waits for, and has not released it.
+    /// The task or thread that holds the lock for which this task waits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<Holder>,
 }
@@ -33,38 +33,38 @@ pub struct Task {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Holder {
-    /// The number of its task; null for a thread's own future, or a thread that runs none.
+    /// The number of the task that holds the lock; null for a thread's own future, or a thread that runs none.
     pub task: Option<u32>,
-    /// The thread on which it took the lock.
+    /// The thread on which the lock was acquired.
     pub thread: u32,
-    /// The statement that took it.
+    /// The statement that acquired the lock.
     pub at: Frame,
 }
 
 impl Holder {
-    /// `task 2`, or `T1`.
+    /// The name of the lock's holder in reports: a task, as in `task 2`, or else a thread, as in `T1`.
     pub fn label(&self) -> String {
-        self.task.map_or_else(|| who(self.thread), |_| label(self.task))
+        self.task.map_or_else(|| who(self.thread), |_| task_label(self.task))
     }
 }
 
-/// `task 2`, or `a task`.
-pub fn label(number: Option<u32>) -> String {
+/// The name of a task in reports: `task 2`, or `a task` if it has no number.
+pub fn task_label(number: Option<u32>) -> String {
     number.map_or("a task".into(), |number| format!("task {number}"))
 }
 
-/// A suspended function, as a run records it.
-pub struct Suspension {
-    /// Its whole stack.
+/// A suspended async function or coroutine, as a run records it.
+pub struct SuspendedFunction {
+    /// The whole stack of the suspended function.
     pub stack: Vec<Frame>,
-    /// See [`Task::number`].
+    /// The number of the function's task in the trace, as in [`Task::number`].
     pub number: Option<u32>,
-    /// See [`spawn_stack`].
+    /// The stack at which the function's task was spawned, as [`spawn_stack_from_allocation`] computes it.
     pub spawned: Vec<Frame>,
 }
 
 /// Where a task was spawned, from the stack of its allocation. A C++ coroutine allocates its own frame.
-pub fn spawn_stack(mut allocation: Vec<Frame>) -> Vec<Frame> {
+pub fn spawn_stack_from_allocation(mut allocation: Vec<Frame>) -> Vec<Frame> {
     let own = allocation
         .iter()
         .position(is_statement)
@@ -73,12 +73,12 @@ pub fn spawn_stack(mut allocation: Vec<Frame>) -> Vec<Frame> {
     allocation
 }
 
-/// The user's statement in a stack that is inside a function of a lock, and whether that function releases it.
-pub fn lock_call(stack: &[Frame]) -> Option<(&Frame, bool)> {
-    let is_of_lock = |frame: &&Frame| names_lock(&name(frame));
+/// For a stack that is inside a method of a lock: the user's statement that calls the method, and whether the method releases the lock.
+pub fn find_lock_caller(stack: &[Frame]) -> Option<(&Frame, bool)> {
+    let is_of_lock = |frame: &&Frame| is_lock_function(&bare_qualified_name(frame));
     let is_caller = |frame: &Frame| is_statement(frame) && (frame.file.ends_with(".rs") || !is_of_lock(&frame));
     let caller = stack.iter().position(is_caller)?;
-    let function = name(stack[..caller].iter().rfind(is_of_lock)?);
+    let function = bare_qualified_name(stack[..caller].iter().rfind(is_of_lock)?);
     let method = function.rsplit("::").next().unwrap_or_default();
     let releases = ["drop", "~", "unlock", "release", "add_permits"]
         .iter()
@@ -86,25 +86,26 @@ pub fn lock_call(stack: &[Frame]) -> Option<(&Frame, bool)> {
     Some((&stack[caller], releases))
 }
 
-fn names_lock(function: &str) -> bool {
+fn is_lock_function(function: &str) -> bool {
     let function = function.to_lowercase();
-    LOCKS.iter().any(|lock| function.contains(lock))
+    ASYNC_LOCK_TYPE_NAMES.iter().any(|lock| function.contains(lock))
 }
 
 impl Task {
-    /// The user's tasks, from the stack of every suspended function. A function that awaits another one is part of the
-    /// stack of that one.
-    pub fn all(suspensions: impl Iterator<Item = Suspension>) -> Vec<Task> {
-        let mut all: Vec<Task> = suspensions.filter_map(Task::at).collect();
+    /// Builds the list of the user's tasks from the stacks of all suspended functions. A function that awaits another is part of that other
+    /// function's stack, so it gets no entry of its own.
+    pub fn from_suspended_functions(suspensions: impl Iterator<Item = SuspendedFunction>) -> Vec<Task> {
+        let mut all: Vec<Task> = suspensions.filter_map(Task::from_suspended_function).collect();
         all.sort_by_key(|task| std::cmp::Reverse(task.stack.len()));
         let mut tasks: Vec<Task> = Vec::new();
         for task in all {
-            let mut whole = tasks.iter().filter(|longer| task.is_outer_part_of(longer));
+            let mut whole = tasks.iter().filter(|longer| task.is_stack_suffix_of(longer));
             if whole.any(|longer| longer.spawned == task.spawned) {
                 continue;
             }
             // The inner function may have a box of its own, which was allocated where it was called.
-            let is_boxed = |longer: &&mut Task| longer.stack.len() > task.stack.len() && task.is_outer_part_of(longer);
+            let is_boxed =
+                |longer: &&mut Task| longer.stack.len() > task.stack.len() && task.is_stack_suffix_of(longer);
             match tasks.iter_mut().find(is_boxed) {
                 Some(longer) => (longer.number, longer.spawned) = (task.number, task.spawned),
                 None => tasks.push(task),
@@ -121,8 +122,8 @@ impl Task {
         tasks
     }
 
-    fn at(suspension: Suspension) -> Option<Task> {
-        let Suspension {
+    fn from_suspended_function(suspension: SuspendedFunction) -> Option<Task> {
+        let SuspendedFunction {
             mut stack,
             number,
             spawned,
@@ -153,8 +154,8 @@ impl Task {
         stack.truncate(last + 1);
         let awaited = stack[..first].iter().rfind(|frame| !frame.of_system());
         Some(Task {
-            function: name(&stack[last]),
-            awaits: awaited.map(name),
+            function: bare_qualified_name(&stack[last]),
+            awaits: awaited.map(bare_qualified_name),
             stack,
             number,
             spawned,
@@ -162,7 +163,7 @@ impl Task {
         })
     }
 
-    fn is_outer_part_of(&self, longer: &Task) -> bool {
+    fn is_stack_suffix_of(&self, longer: &Task) -> bool {
         let lines = |task: &Task| -> Vec<(String, u32)> {
             let frames = task.stack.iter().filter(|frame| frame.of_user());
             frames.map(|frame| (frame.file.clone(), frame.line)).collect()
@@ -175,20 +176,21 @@ impl Task {
         self.stack.iter().find(|frame| frame.of_user())
     }
 
-    /// Whether it waits for an async lock.
+    /// Whether the task waits for an async lock.
     pub fn awaits_lock(&self) -> bool {
-        self.holder.is_some() || self.awaits.as_deref().is_some_and(names_lock)
+        self.holder.is_some() || self.awaits.as_deref().is_some_and(is_lock_function)
     }
 }
 
-/// Rust writes a method as `<Type<T>>::method`, and the type is part of its name.
-fn name(frame: &Frame) -> String {
+/// The function name of a frame without template arguments and parameters. Rust writes a method as `<Type<T>>::method`; the type stays in
+/// the name.
+fn bare_qualified_name(frame: &Frame) -> String {
     let function = frame.function.trim_start_matches('<').replace(" as ", "<");
     Frame {
         function,
         ..Frame::default()
     }
-    .bare_function()
+    .bare_function_name()
 }
 
 #[cfg(test)]
@@ -219,7 +221,7 @@ mod tests {
         ];
         let of_library = vec![stack[0].clone(), stack[3].clone()];
         let stacks = [stack[2..].to_vec(), stack.clone(), stack[1..].to_vec(), of_library];
-        let tasks = Task::all(stacks.into_iter().map(|stack| Suspension {
+        let tasks = Task::from_suspended_functions(stacks.into_iter().map(|stack| SuspendedFunction {
             stack,
             number: None,
             spawned: Vec::new(),

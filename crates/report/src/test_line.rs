@@ -5,13 +5,13 @@
 use crate::completeness::Remaining;
 use crate::notice::Notice;
 use crate::reading::printable;
-use crate::test_result::{Reason, Reused, TestResult, TestStatus};
+use crate::test_result::{Reused, TestResult, TestStatus, TestStatusReason};
 use crate::words::count;
 use anstyle::{AnsiColor, Style};
 use std::fmt::Write;
 
-/// The columns for the word that begins a test's line.
-const WIDTH: usize = 12;
+/// The width in columns of the outcome, such as `passed`, that begins a test's line.
+const LABEL_WIDTH: usize = 12;
 
 /// A test's result in the reports for people. The most urgent result comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,15 +37,15 @@ impl TestOutcome {
         }
     }
 
-    /// The total of this many tests, as in `2 could not be checked`.
-    pub fn total(self, tests: usize) -> String {
+    /// Formats the number of tests with this outcome, as in `2 could not be checked`.
+    pub fn format_count(self, tests: usize) -> String {
         match self {
             TestOutcome::NotChecked => format!("{tests} could not be checked"),
             _ => format!("{tests} {}", self.label()),
         }
     }
 
-    fn style(self) -> Style {
+    fn terminal_style(self) -> Style {
         match self {
             TestOutcome::Failed => AnsiColor::Red.on_default().bold(),
             TestOutcome::NotChecked => AnsiColor::Yellow.on_default().bold(),
@@ -56,10 +56,11 @@ impl TestOutcome {
 }
 
 impl TestResult {
-    /// The result for people.
+    /// The test's status, simplified for human-readable reports to failed, not checked, passed or skipped.
     pub fn outcome(&self) -> TestOutcome {
         let was_searched = self.schedules > 0 || self.scenarios.is_some_and(|scenarios| scenarios.tried > 0);
-        let only_ended_early = !self.remaining.is_empty() && self.remaining.iter().all(Remaining::is_further_search);
+        let only_ended_early =
+            !self.remaining.is_empty() && self.remaining.iter().all(Remaining::only_needs_longer_search);
         match self.status {
             TestStatus::Findings | TestStatus::FailedByItself => TestOutcome::Failed,
             TestStatus::Skipped => TestOutcome::Skipped,
@@ -74,8 +75,9 @@ impl TestResult {
         self.outcome() == TestOutcome::NotChecked
     }
 
-    /// The schedules in which a test has passed, unless its explanation gives their number.
-    fn depth(&self) -> Option<String> {
+    /// A phrase with the number of schedules under which the test has passed. `None` if it did not pass, or if `explanation` gives the
+    /// number.
+    fn schedule_count_text(&self) -> Option<String> {
         let schedules = count(self.schedules.into(), "schedule");
         match self.status {
             _ if self.outcome() != TestOutcome::Passed || self.exhaustive || self.scenarios.is_some() => None,
@@ -87,13 +89,13 @@ impl TestResult {
     }
 
     /// Everything that a report prints about the test beside its outcome and its bugs.
-    pub fn details(&self) -> Option<String> {
+    pub fn details_text(&self) -> Option<String> {
         let by_itself = (self.status == TestStatus::FailedByItself).then(|| "fails by itself".into());
         let reused = self.reused.map(|reused| match reused {
             Reused::Result => "unchanged, search reused".into(),
             Reused::Progress => "search continued".into(),
         });
-        let parts = [by_itself, self.depth(), self.explanation(), reused];
+        let parts = [by_itself, self.schedule_count_text(), self.explanation(), reused];
         let parts = Vec::from_iter(parts.into_iter().flatten());
         (!parts.is_empty()).then(|| parts.join("; "))
     }
@@ -108,15 +110,19 @@ impl TestResult {
             timing,
             ..self.clone()
         }
-        .line()
+        .report_line()
     }
 
     /// The test's line in the text report, with colours.
-    pub fn line(&self) -> String {
-        let (style, label, name) = (self.outcome().style(), self.outcome().label(), printable(&self.name));
-        let mut line = format!("{style}{label:>WIDTH$}{style:#} [{:>7.2}s] {name}", self.seconds);
+    pub fn report_line(&self) -> String {
+        let (style, label, name) = (
+            self.outcome().terminal_style(),
+            self.outcome().label(),
+            printable(&self.name),
+        );
+        let mut line = format!("{style}{label:>LABEL_WIDTH$}{style:#} [{:>7.2}s] {name}", self.seconds);
         let findings = (!self.findings.is_empty()).then(|| self.findings.join(", "));
-        let details = Vec::from_iter(findings.into_iter().chain(self.details()));
+        let details = Vec::from_iter(findings.into_iter().chain(self.details_text()));
         if !details.is_empty() {
             let _ = write!(line, " ({})", printable(&details.join("; ").replace('\n', " ")));
         }
@@ -124,7 +130,8 @@ impl TestResult {
     }
 }
 
-/// A generated test can pass although it has left out scenarios or results, and the user should know that.
+/// Whether the user should look at this test: it failed, was not fully checked, or is a generated test that passed but left out scenarios
+/// or results.
 fn needs_attention(test: &TestResult) -> bool {
     let is_omission = |notice: &Notice| matches!(notice, Notice::Generated(_));
     test.outcome() < TestOutcome::Passed
@@ -133,21 +140,21 @@ fn needs_attention(test: &TestResult) -> bool {
 }
 
 /// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.
-pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
+pub fn format_test_summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     let mut out = String::new();
     if tests.is_empty() {
         return out;
     }
     // After an interrupt or `--fail-fast` there may be thousands that never started.
-    let is_listed = |test: &&TestResult| needs_attention(test) && test.reason != Some(Reason::NotStarted);
+    let is_listed = |test: &&TestResult| needs_attention(test) && test.reason != Some(TestStatusReason::NotStarted);
     for test in tests.iter().filter(|test| all || is_listed(test)) {
-        let _ = writeln!(out, "{}", test.line());
+        let _ = writeln!(out, "{}", test.report_line());
         if needs_attention(test) {
-            for note in crate::notice::for_terminal(&test.notices, verbose) {
-                let _ = writeln!(out, "{:>WIDTH$} {}", "note:", printable(&note));
+            for note in crate::notice::texts_to_print(&test.notices, verbose) {
+                let _ = writeln!(out, "{:>LABEL_WIDTH$} {}", "note:", printable(&note));
             }
             for line in test.output.lines() {
-                let _ = writeln!(out, "{:>WIDTH$} {}", "|", printable(line));
+                let _ = writeln!(out, "{:>LABEL_WIDTH$} {}", "|", printable(line));
             }
         }
     }
@@ -155,14 +162,15 @@ pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     let totals = Vec::from_iter(
         [Passed, Failed, NotChecked, Skipped]
             .into_iter()
-            .filter_map(|outcome| total(tests, outcome)),
+            .filter_map(|outcome| format_outcome_total(tests, outcome)),
     );
     let _ = writeln!(out, "{}: {}", count(tests.len() as u64, "test"), totals.join(", "));
     out
 }
 
-/// The number of tests with this outcome, and of its special cases.
-fn total(tests: &[TestResult], outcome: TestOutcome) -> Option<String> {
+/// Formats the number of tests with this outcome, with special cases such as `without threads` in brackets. `None` if there is no such
+/// test.
+fn format_outcome_total(tests: &[TestResult], outcome: TestOutcome) -> Option<String> {
     let tests = Vec::from_iter(tests.iter().filter(|test| test.outcome() == outcome));
     let special = |test: &TestResult| match test.status {
         TestStatus::FailedByItself => Some("without a change of schedule"),
@@ -180,7 +188,7 @@ fn total(tests: &[TestResult], outcome: TestOutcome) -> Option<String> {
     );
     match (tests.len(), &kinds[..]) {
         (0, _) => None,
-        (number, []) => Some(outcome.total(number)),
-        (number, _) => Some(format!("{} ({})", outcome.total(number), kinds.join(", "))),
+        (number, []) => Some(outcome.format_count(number)),
+        (number, _) => Some(format!("{} ({})", outcome.format_count(number), kinds.join(", "))),
     }
 }

@@ -4,7 +4,7 @@ use crate::as_text::json_as_text;
 use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
 use crate::notice::Notice;
-use crate::run_record::{Complete, RunRecord};
+use crate::run_record::{CompletenessVerdict, RunRecord};
 use crate::stats::Stats;
 use crate::verdict;
 use crate::words::{self, count};
@@ -17,72 +17,72 @@ use std::time::Duration;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TestResult {
-    /// Its name, unique in the report. A name that several groups have is prefixed with `GROUP::`.
+    /// The test's name, unique in the report. A name that several groups have is prefixed with `GROUP::`.
     pub name: String,
-    /// The CTest or Meson test, cargo target or executable that it is a case of.
+    /// The CTest or Meson test, cargo target or executable that this test case belongs to.
     pub group: String,
     /// The executable and its arguments.
     pub command: Vec<String>,
-    /// Its CTest labels or Meson suites.
+    /// The test's CTest labels or Meson suites.
     pub labels: Vec<String>,
-    /// The outcome.
+    /// The outcome of the test.
     pub status: TestStatus,
-    /// Whether it started a thread.
+    /// Whether the test started a thread.
     pub threaded: bool,
-    /// Whether it is clean, and every execution within the bounds of `executions` was made.
+    /// Whether the test's status is clean, and every execution within the bounds of `executions` was run.
     #[serde(default)]
     pub exhaustive: bool,
     /// What the exhaustive search has covered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executions: Option<Executions>,
-    /// What its scenarios have covered, if it is a generated test.
+    /// For a generated test: the number and size of the scenarios (combinations of concurrent calls) that were searched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenarios: Option<crate::scenario::Scenarios>,
-    /// What its search has covered, if it had one.
+    /// The coverage of the schedule search, if the test had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub search: Option<Search>,
-    /// The schedules under which it was checked for races.
+    /// The number of schedules under which the test was checked for races.
     #[serde(default)]
     pub schedules: u32,
-    /// The candidate pairs that these showed.
+    /// The number of race candidates (pairs of statements that may race) that race detection found in the test.
     #[serde(default)]
     pub candidates: u32,
-    /// Whether its search has ended because its share of the price was spent.
+    /// Whether the test's search ended because its part of the suite's default budget was spent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub share_spent: bool,
-    /// Whether it has had no run under deadheat's control that ended and passed. It then fails the suite, also without a finding.
+    /// Whether no run of the test under deadheat's scheduler ended and passed. The test then fails the suite, even without a finding.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unchecked: bool,
-    /// Why it is not complete. Empty if nothing is left to do.
+    /// Why the test's search is not complete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
-    /// Why it failed, was skipped or could not be hunted.
+    /// Why the test failed, was skipped or could not be searched for bugs.
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
-    pub reason: Option<Reason>,
-    /// Ids of its real findings, one for each cause.
+    pub reason: Option<TestStatusReason>,
+    /// The ids of the test's proven findings, one for each cause.
     pub findings: Vec<String>,
-    /// Ids of its findings with the verdict `timing`. They are among `findings` only if `--fail-on` counts them.
+    /// The ids of the test's findings with the verdict `timing`. They are among `findings` only if `--fail-on` counts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timing: Vec<String>,
-    /// Runs of the test.
+    /// The number of times that the test was run.
     pub runs: u64,
-    /// Wall-clock seconds.
+    /// The wall-clock seconds spent on the test.
     pub seconds: f64,
-    /// The seconds until its first real finding was proven.
+    /// The seconds until the test's first finding was proven.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_finding_seconds: Option<f64>,
-    /// The schedules that were checked until its first real finding was proven.
+    /// The number of schedules that were checked until the test's first finding was proven.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_finding_schedules: Option<u32>,
     /// Notices that concern this test only.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,
-    /// The end of its output, if it fails by itself or does not end.
+    /// The end of the test's output, if it fails without a change to its schedule or does not end.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub output: String,
-    /// Its executable was rebuilt after this result was stored.
+    /// Whether the test's executable was rebuilt after this result was stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_build: bool,
-    /// What was taken from an earlier run of the suite.
+    /// Whether the result or the progress of the search was reused from an earlier run of the suite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reused: Option<Reused>,
 }
@@ -92,166 +92,178 @@ pub struct TestResult {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Reused {
-    /// Its search was complete or had its share, and nothing has changed, so it had only its first run.
+    /// The test's earlier search was complete or had spent its default budget, and nothing has changed, so only its first run was repeated.
     Result,
-    /// Its search went on from where it had ended.
+    /// The test's search continued from where the earlier one had ended.
     Progress,
 }
 
 /// The outcome of a test.
-// Other crates cannot construct the variants that pass. They call `TestResult::conclude`.
+// Other crates cannot construct the variants that pass. They call `TestResult::set_status_from_runs`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum TestStatus {
-    /// The hunt is complete and found nothing real.
+    /// The search for bugs is complete and proved no finding.
     #[non_exhaustive]
     Clean,
-    /// It has had its detection run and its share of the price, and nothing was found. Its search is not complete.
+    /// The test had its race detection run and spent its part of the default budget, and nothing was found. Its search is not complete.
     #[non_exhaustive]
     Checked,
-    /// It has real findings.
+    /// The test has proven findings.
     Findings,
-    /// Nothing real was found, but it got less than its effort promises.
+    /// No finding was proven, but the test got less search than its effort level promises.
     #[default]
     Incomplete,
-    /// It fails without any change to its schedule.
+    /// The test fails without any change to its schedule.
     FailedByItself,
-    /// It passed and started no thread.
+    /// The test passed and started no thread.
     #[non_exhaustive]
     SingleThreaded,
-    /// It is disabled, skips itself, or is skipped by the configuration.
+    /// The test is disabled, skips itself, or is skipped by the configuration.
     Skipped,
 }
 
-/// Why a test failed, was skipped or could not be hunted.
+/// Why a test failed, was skipped or could not be searched for bugs.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Reason {
-    /// It ends with this failure.
+pub enum TestStatusReason {
+    /// The test ends with this failure.
     Fails(Harm),
-    /// It is expected to fail, and passes.
+    /// The test is expected to fail, but passes.
     UnexpectedPass,
-    /// Its harness rejects its output, for this reason.
+    /// The test's harness rejects its output, for this reason.
     WrongOutput(String),
-    /// It exceeds its own timeout.
+    /// The test exceeds its own timeout.
     TimedOut(Duration),
-    /// Its first run was stopped after this time.
+    /// The test's first run was stopped after this time.
     Stopped(Duration),
-    /// One run takes this long, so its budget cannot reach detection.
+    /// One run takes this long, so the test's budget does not suffice for a run with race detection.
     TooSlow(Duration),
-    /// It passes in a native run and fails under deadheat's scheduler.
+    /// The test passes in a native run and fails under deadheat's scheduler.
     FailsUnderControl,
-    /// The build system or the test framework disables it.
+    /// The build system or the test framework disables the test.
     Disabled,
-    /// It reported that it skips itself.
+    /// The test reported that it skips itself.
     SkipsItself,
-    /// It reported that it skips itself, but it also started threads.
+    /// The test reported that it skips itself, but it also started threads.
     SkipsInPart,
-    /// Its command runs no test case of its framework.
+    /// The test's command runs no test case of its framework.
     NoTestCase,
-    /// `deadheat.toml` skips it.
+    /// `deadheat.toml` skips the test.
     Configured,
-    /// It is an uninstrumented setup or cleanup command.
+    /// The test is an uninstrumented setup or cleanup command.
     Fixture,
     /// This setup test failed.
     SetupFailed(String),
-    /// Its executable does not exist.
+    /// The test's executable does not exist.
     NotBuilt,
-    /// Its executable, with this name, is a script or was not built with deadheat.
+    /// The test's executable, with this name, is a script or was not built with deadheat.
     NotInstrumented(String),
-    /// It is a script that passes, and starts no threaded program of the project.
+    /// The test is a script that passes, and starts no threaded program of the project.
     PassingScript,
-    /// A test command or script started it with threads, and it was not built with deadheat.
+    /// A test command or script started this program, which used threads but was not built with deadheat.
     UninstrumentedThreads,
-    /// It did not end in the real run of a test command or script, and was killed after this time.
+    /// The test did not end when its test command or script ran it, and was killed after this time.
     Killed(Duration),
-    /// The suite ended before this test had its turn.
+    /// The suite ended before this test started.
     NotStarted,
     /// The total budget or an interrupt left time for detection only.
     DetectionOnly,
-    /// A race was proven in the beginning of its first run, which did not end.
+    /// A race was proven in the beginning of the test's first run, which did not end.
     OnlyBeginning,
-    /// It does not run in the threads that were asked for, for this reason.
+    /// The test does not run in the number of threads that `--threads` asks for, for this reason.
     OneThread(String),
-    /// Its harness has split its test cases into shards, and this one has none.
+    /// The test's harness has split its test cases into shards, and this shard has none.
     OtherShards,
-    /// All of its findings are in the baseline.
+    /// All of the test's findings are accepted by the baseline file.
     Accepted,
-    /// It was hunted outside a suite, so the store has no verdict.
+    /// The test was searched for bugs outside a suite, so the store has no verdict for it.
     VerdictNotStored,
-    /// Its real run had detection. It cannot be repeated, so no other schedule was tried.
+    /// The test had race detection while its test command ran it. That run cannot be repeated, so no other schedule was tried.
     Observed,
-    /// A test command started it in a way that cannot be repeated, and it had no detection.
-    NotRepeatable(Unrepeatable),
+    /// A test command started this program in a way that cannot be repeated, and it had no race detection.
+    NotRepeatable(UnrepeatableReason),
     /// The message of an error, or a reason read from JSON.
     Text(String),
 }
 
-json_as_text!(Reason, Reason::Text);
+json_as_text!(TestStatusReason, TestStatusReason::Text);
 
 /// Why the run of a program that a test command started cannot be repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unrepeatable {
-    /// It talks to another process of the command, by a socket or a named pipe.
+pub enum UnrepeatableReason {
+    /// The program talks to another process of the test command, by a socket or a named pipe.
     Peer,
-    /// Its input exceeds what is recorded.
+    /// The program's input is too large to be recorded.
     LargeInput,
-    /// Its files could not all be recorded.
+    /// The program's files could not all be recorded.
     Lost,
-    /// It passed in the real run, and fails when it is repeated.
+    /// The program passed when the test command ran it, but fails when it is repeated.
     Fails,
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for TestStatusReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::Fails(harm) if harm.kind == deadheat_model::HarmKind::ExitStatus => f.write_str(&harm.detail),
-            Reason::Fails(harm) => write!(f, "{}: {}", words::harm(harm.kind), harm.detail),
-            Reason::UnexpectedPass => f.write_str("it is expected to fail, but passes"),
-            Reason::WrongOutput(why) => f.write_str(why),
-            Reason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
-            Reason::Stopped(limit) => write!(
+            TestStatusReason::Fails(harm) if harm.kind == deadheat_model::HarmKind::ExitStatus => {
+                f.write_str(&harm.detail)
+            }
+            TestStatusReason::Fails(harm) => write!(f, "{}: {}", words::harm(harm.kind), harm.detail),
+            TestStatusReason::UnexpectedPass => f.write_str("it is expected to fail, but passes"),
+            TestStatusReason::WrongOutput(why) => f.write_str(why),
+            TestStatusReason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
+            TestStatusReason::Stopped(limit) => write!(
                 f,
                 "its first run did not end within {limit:.1?}; if it needs longer, raise --timeout or --total-budget"
             ),
-            Reason::TooSlow(run) => write!(f, "one run takes {run:.1?}, too long for its budget; raise the budget"),
-            Reason::FailsUnderControl => {
+            TestStatusReason::TooSlow(run) => {
+                write!(f, "one run takes {run:.1?}, too long for its budget; raise the budget")
+            }
+            TestStatusReason::FailsUnderControl => {
                 f.write_str("it passes natively but fails under deadheat's scheduler, and no cause was found")
             }
-            Reason::Disabled => f.write_str("disabled"),
-            Reason::SkipsItself => f.write_str("the test skips itself"),
-            Reason::SkipsInPart => f.write_str("the test skips itself in part; the part that runs was checked"),
-            Reason::NoTestCase => f.write_str("its command selects no test case"),
-            Reason::Configured => f.write_str("skipped by the configuration file"),
-            Reason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
-            Reason::SetupFailed(name) => write!(f, "its fixture setup `{name}` failed"),
-            Reason::NotBuilt => f.write_str("its executable does not exist, because the build has not made it"),
-            Reason::PassingScript => f.write_str("this script passes, and starts no threaded program of the project"),
-            Reason::UninstrumentedThreads => f.write_str("it starts threads, but was not built with deadheat"),
-            Reason::Killed(limit) => write!(
+            TestStatusReason::Disabled => f.write_str("disabled"),
+            TestStatusReason::SkipsItself => f.write_str("the test skips itself"),
+            TestStatusReason::SkipsInPart => {
+                f.write_str("the test skips itself in part; the part that runs was checked")
+            }
+            TestStatusReason::NoTestCase => f.write_str("its command selects no test case"),
+            TestStatusReason::Configured => f.write_str("skipped by the configuration file"),
+            TestStatusReason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
+            TestStatusReason::SetupFailed(name) => write!(f, "its fixture setup `{name}` failed"),
+            TestStatusReason::NotBuilt => {
+                f.write_str("its executable does not exist, because the build has not made it")
+            }
+            TestStatusReason::PassingScript => {
+                f.write_str("this script passes, and starts no threaded program of the project")
+            }
+            TestStatusReason::UninstrumentedThreads => {
+                f.write_str("it starts threads, but was not built with deadheat")
+            }
+            TestStatusReason::Killed(limit) => write!(
                 f,
                 "it did not end within {limit:.1?}, and was killed; if it needs longer, raise --timeout"
             ),
-            Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
-            Reason::NotStarted => f.write_str("the suite ended before this test started"),
-            Reason::DetectionOnly => f.write_str("the suite ended after this test's first run"),
-            Reason::OnlyBeginning => f.write_str("only its beginning was checked"),
-            Reason::OneThread(why) => write!(f, "--threads does not apply, because {why}"),
-            Reason::OtherShards => f.write_str("its test cases belong to other shards"),
-            Reason::Accepted => f.write_str("its findings are in the baseline"),
-            Reason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
-            Reason::Observed => f.write_str("checked once for data races, while the command ran"),
-            Reason::NotRepeatable(why) => f.write_str(match why {
-                Unrepeatable::Peer => "it talks to another process of the command, so it cannot be repeated",
-                Unrepeatable::Fails => {
+            TestStatusReason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
+            TestStatusReason::NotStarted => f.write_str("the suite ended before this test started"),
+            TestStatusReason::DetectionOnly => f.write_str("the suite ended after this test's first run"),
+            TestStatusReason::OnlyBeginning => f.write_str("only its beginning was checked"),
+            TestStatusReason::OneThread(why) => write!(f, "--threads does not apply, because {why}"),
+            TestStatusReason::OtherShards => f.write_str("its test cases belong to other shards"),
+            TestStatusReason::Accepted => f.write_str("its findings are in the baseline"),
+            TestStatusReason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
+            TestStatusReason::Observed => f.write_str("checked once for data races, while the command ran"),
+            TestStatusReason::NotRepeatable(why) => f.write_str(match why {
+                UnrepeatableReason::Peer => "it talks to another process of the command, so it cannot be repeated",
+                UnrepeatableReason::Fails => {
                     "it passed under the command, but fails when repeated; it needs something that was not recorded"
                 }
-                Unrepeatable::LargeInput => "its input is too large to be recorded; run it on a smaller one",
-                Unrepeatable::Lost => {
+                UnrepeatableReason::LargeInput => "its input is too large to be recorded; run it on a smaller one",
+                UnrepeatableReason::Lost => {
                     "its files could not be recorded: there are too many, or the temporary directory is full"
                 }
             }),
-            Reason::Text(text) => f.write_str(text),
+            TestStatusReason::Text(text) => f.write_str(text),
         }
     }
 }
@@ -270,7 +282,7 @@ impl TestStatus {
         }
     }
 
-    /// Whether the test has had all that its effort promises, and nothing was found.
+    /// Whether the test got all the search that its effort level promises, and nothing was found.
     pub fn has_passed(self) -> bool {
         matches!(
             self,
@@ -278,7 +290,7 @@ impl TestStatus {
         )
     }
 
-    /// Whether it passed and started no thread.
+    /// Whether the test passed and started no thread.
     pub fn is_single_threaded(self) -> bool {
         self == TestStatus::SingleThreaded
     }
@@ -286,38 +298,39 @@ impl TestStatus {
 
 impl Stats {
     /// Records the verdict of a suite. It is complete if each of its tests is.
-    pub fn conclude_tests(&mut self, tests: &[TestResult]) {
+    pub fn decide_suite_completeness(&mut self, tests: &[TestResult]) {
         self.remaining.clear();
-        self.complete = Complete::new(tests.iter().all(TestResult::is_complete));
-        self.update_exhaustive();
+        self.complete = CompletenessVerdict::new(tests.iter().all(TestResult::is_search_complete));
+        self.recompute_exhaustive_flag();
         let unfinished = Remaining::UnfinishedTests { count: 1 };
         for test in tests {
-            test.remaining.iter().for_each(|reason| self.leave(*reason));
+            test.remaining.iter().for_each(|reason| self.mark_incomplete(*reason));
             if test.earlier_build && !test.remaining.contains(&unfinished) {
-                self.leave(unfinished);
+                self.mark_incomplete(unfinished);
             }
         }
-        let is_checked = |test: &TestResult| !test.earlier_build && (test.is_complete() || test.is_checked());
+        let is_checked =
+            |test: &TestResult| !test.earlier_build && (test.is_search_complete() || test.is_limited_only_by_budget());
         self.checked = !self.complete.get() && tests.iter().all(is_checked);
         let searched = tests
             .iter()
             .filter(|test| test.status == TestStatus::Checked && test.reused != Some(Reused::Result));
-        let few = searched.filter(|test| test.schedules < crate::completeness::LEAST_SCHEDULES);
+        let few = searched.filter(|test| test.schedules < crate::completeness::MIN_SCHEDULES_PER_TEST);
         self.search.tests_with_few_schedules = few.count() as u32;
     }
 }
 
 impl TestResult {
-    /// Gives it the status that its runs have earned, before its findings are set. It passes only if their record lacks
-    /// nothing, and nothing else remains.
-    pub fn conclude(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
-        record.add_gaps(&mut remaining);
+    /// Sets the test's status from its runs; call this before its findings are set. The test passes only if `record` lacks no fact, and
+    /// `remaining` has no reason other than a spent default budget.
+    pub fn set_status_from_runs(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
+        record.add_incompleteness_reasons(&mut remaining);
         let fails = |left: &Remaining| matches!(left, Remaining::FailingScenarios { .. });
-        self.share_spent = record.has_had_share && !remaining.is_empty();
+        self.share_spent = record.has_spent_default_budget && !remaining.is_empty();
         self.status = match &remaining[..] {
             [] if self.threaded => TestStatus::Clean,
             [] => TestStatus::SingleThreaded,
-            left if self.share_spent && left.iter().all(Remaining::is_depth) => TestStatus::Checked,
+            left if self.share_spent && left.iter().all(Remaining::only_needs_more_schedules) => TestStatus::Checked,
             left if left.iter().any(fails) => TestStatus::FailedByItself,
             _ => TestStatus::Incomplete,
         };
@@ -326,45 +339,45 @@ impl TestResult {
         self.remaining = remaining;
     }
 
-    /// Whether it fails without any change to its schedule, whatever findings it has.
-    pub fn fails_by_itself(&self) -> bool {
+    /// Whether the test fails without any change to its schedule, whatever findings it has.
+    pub fn fails_in_default_schedule(&self) -> bool {
         let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
         self.status == TestStatus::FailedByItself || self.remaining.iter().any(fails)
     }
 
-    /// Adds a reason why it is incomplete.
-    pub fn leave(&mut self, reason: Remaining) {
-        reason.add_to(&mut self.remaining);
+    /// Adds a reason why the test's search is incomplete, and changes a passing status to incomplete.
+    pub fn mark_incomplete(&mut self, reason: Remaining) {
+        reason.merge_into(&mut self.remaining);
         if self.status.has_passed() {
             (self.status, self.exhaustive) = (TestStatus::Incomplete, false);
         }
     }
 
-    fn is_complete(&self) -> bool {
+    fn is_search_complete(&self) -> bool {
         let has_verdict = self.status.has_passed() || matches!(self.status, TestStatus::Findings | TestStatus::Skipped);
-        has_verdict && self.remaining.is_empty() && self.reason != Some(Reason::VerdictNotStored)
+        has_verdict && self.remaining.is_empty() && self.reason != Some(TestStatusReason::VerdictNotStored)
     }
 
-    /// Whether only the price has kept it from being complete.
-    fn is_checked(&self) -> bool {
+    /// Whether only the end of its default budget has kept the test's search from being complete.
+    fn is_limited_only_by_budget(&self) -> bool {
         let has_verdict = matches!(self.status, TestStatus::Checked | TestStatus::Findings);
-        has_verdict && self.share_spent && self.remaining.iter().all(Remaining::is_depth)
+        has_verdict && self.share_spent && self.remaining.iter().all(Remaining::only_needs_more_schedules)
     }
 
-    /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
+    /// Replaces the test's findings and updates its status. If it had some and none is left, the baseline file has accepted them.
     pub fn set_findings(&mut self, ids: Vec<String>) {
         if !ids.is_empty() {
             (self.status, self.exhaustive) = (TestStatus::Findings, false);
-            self.reason.take_if(|reason| *reason == Reason::Accepted);
+            self.reason.take_if(|reason| *reason == TestStatusReason::Accepted);
         } else if self.status == TestStatus::Findings {
             self.status = match () {
-                () if self.is_complete() => TestStatus::Clean,
-                () if self.is_checked() => TestStatus::Checked,
-                () if self.fails_by_itself() => TestStatus::FailedByItself,
+                () if self.is_search_complete() => TestStatus::Clean,
+                () if self.is_limited_only_by_budget() => TestStatus::Checked,
+                () if self.fails_in_default_schedule() => TestStatus::FailedByItself,
                 () => TestStatus::Incomplete,
             };
             if self.status.has_passed() {
-                self.reason = Some(Reason::Accepted);
+                self.reason = Some(TestStatusReason::Accepted);
             }
         }
         self.findings = ids;
@@ -373,7 +386,8 @@ impl TestResult {
     /// Records what the exhaustive search has covered, once the status is known.
     pub fn set_executions(&mut self, executions: Option<Executions>) {
         self.executions = executions;
-        self.exhaustive = self.status == TestStatus::Clean && executions.is_some_and(|executions| executions.are_all());
+        self.exhaustive =
+            self.status == TestStatus::Clean && executions.is_some_and(|executions| executions.is_exhaustive());
     }
 
     /// The result as `--fail-on` with this verdict sees it.
@@ -387,20 +401,24 @@ impl TestResult {
         self
     }
 
-    /// Its timing findings, its reason, what else is left of its hunt, and whether the result is out of date.
+    /// A text with the test's timing assumptions, the reason for its status, what was not checked, and whether the result is out of date.
     pub fn explanation(&self) -> Option<String> {
         let mut left = self.remaining.clone();
-        left.retain(|left| !((self.reason.is_some() || self.earlier_build) && repeats_the_reason(left)));
-        left.retain(|left| !left.is_further_search());
+        left.retain(|left| !((self.reason.is_some() || self.earlier_build) && is_implied_by_test_reason(left)));
+        left.retain(|left| !left.only_needs_longer_search());
         let mut timing = self.timing.clone();
         timing.retain(|id| !self.findings.contains(id));
         let parts = [
             (!timing.is_empty()).then(|| format!("timing assumption: {}", timing.join(", "))),
-            self.reason.as_ref().map(Reason::to_string),
-            self.executions
-                .filter(|_| self.findings.is_empty())
-                .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
-            self.scenarios.map(|scenarios| scenarios.words()),
+            self.reason.as_ref().map(TestStatusReason::to_string),
+            self.executions.filter(|_| self.findings.is_empty()).and_then(|made| {
+                if self.exhaustive {
+                    Some(made.describe_full_coverage())
+                } else {
+                    made.describe_partial_coverage()
+                }
+            }),
+            self.scenarios.map(|scenarios| scenarios.summary_text()),
             (!left.is_empty()).then(|| format!("not checked: {}", verdict::left(&left))),
             self.earlier_build.then(|| "result of an earlier build".into()),
         ];
@@ -408,8 +426,8 @@ impl TestResult {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
-    /// What was tried, a line for each kind of run.
-    pub(crate) fn tried(&self) -> Vec<String> {
+    /// Describes the runs that were tried on the test, with one line for each kind of run.
+    pub(crate) fn describe_tried_runs(&self) -> Vec<String> {
         let Some(search) = &self.search else {
             let threads = if self.threaded {
                 "without a search"
@@ -423,16 +441,21 @@ impl TestResult {
             Some(format!("race detection under {schedules}")),
             (search.weak_runs > 0)
                 .then(|| format!("{} with stale reads allowed", count(search.weak_runs.into(), "run"))),
-            self.executions
-                .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
+            self.executions.and_then(|made| {
+                if self.exhaustive {
+                    Some(made.describe_full_coverage())
+                } else {
+                    made.describe_partial_coverage()
+                }
+            }),
             self.reused.map(|_| "part of this search comes from the cache".into()),
         ];
         lines.into_iter().flatten().collect()
     }
 }
 
-/// Whether this only counts a test whose reason says more.
-fn repeats_the_reason(left: &Remaining) -> bool {
+/// Whether this reason for incompleteness only counts tests, and so adds nothing to the more specific `reason` of a single test.
+fn is_implied_by_test_reason(left: &Remaining) -> bool {
     matches!(
         left,
         Remaining::FailingTests { .. }
@@ -447,13 +470,13 @@ fn repeats_the_reason(left: &Remaining) -> bool {
     )
 }
 
-/// The line of a finding that names its tests.
-pub fn named_by_finding(tests: &[&str]) -> String {
-    const MAX_NAMES: usize = 5;
-    let names = tests[..tests.len().min(MAX_NAMES)].join(", ");
+/// Formats the line of a finding that lists the tests in which it occurs, as in `in tests a, b`.
+pub fn format_tests_of_finding(tests: &[&str]) -> String {
+    const MAX_LISTED_TESTS: usize = 5;
+    let names = tests[..tests.len().min(MAX_LISTED_TESTS)].join(", ");
     match tests.len() {
         1 => format!("in test {names}"),
-        all if all <= MAX_NAMES => format!("in tests {names}"),
-        all => format!("in tests {names} and {} more", all - MAX_NAMES),
+        all if all <= MAX_LISTED_TESTS => format!("in tests {names}"),
+        all => format!("in tests {names} and {} more", all - MAX_LISTED_TESTS),
     }
 }

@@ -1,7 +1,7 @@
 //! Small pieces of text that depend on no type of the report.
 
-/// The maximum number of places that one sentence lists.
-const MAX_PLACES: usize = 3;
+/// The maximum number of locations, such as files or calls, that one sentence lists.
+const MAX_LISTED_LOCATIONS: usize = 3;
 
 /// Formats a number with a singular or plural noun: `1 run`, `2 runs`.
 pub fn count(number: u64, what: &str) -> String {
@@ -46,9 +46,9 @@ pub fn printable_lines(text: &str) -> String {
 }
 
 /// Joins the first few places with commas, and says how many more there are.
-pub(crate) fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
+pub(crate) fn abbreviated_list<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
     let places: Vec<&str> = places.into_iter().map(String::as_str).collect();
-    match places.split_at_checked(MAX_PLACES) {
+    match places.split_at_checked(MAX_LISTED_LOCATIONS) {
         Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
         _ => places.join(", "),
     }

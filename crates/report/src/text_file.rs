@@ -26,12 +26,12 @@ pub struct TextFileError {
     /// The file, as the user named it.
     pub path: PathBuf,
     /// What is wrong with the file.
-    pub problem: Problem,
+    pub problem: TextFileProblem,
 }
 
 /// What is wrong with a text file.
 #[derive(Debug, thiserror::Error)]
-pub enum Problem {
+pub enum TextFileProblem {
     /// The file cannot be opened or read.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -59,25 +59,27 @@ pub enum Problem {
 
 /// Reads a file of at most `limit` bytes as text with LF line endings. Pipes and devices work too.
 pub fn read(path: &Path, limit: u64) -> Result<String, TextFileError> {
-    limited(path, limit).and_then(decode).map_err(|problem| TextFileError {
-        path: path.into(),
-        problem,
-    })
+    read_with_size_limit(path, limit)
+        .and_then(decode)
+        .map_err(|problem| TextFileError {
+            path: path.into(),
+            problem,
+        })
 }
 
 /// Reads a file of at most `limit` bytes without decoding it.
 pub fn read_bytes(path: &Path, limit: u64) -> Result<Vec<u8>, TextFileError> {
-    limited(path, limit).map_err(|problem| TextFileError {
+    read_with_size_limit(path, limit).map_err(|problem| TextFileError {
         path: path.into(),
         problem,
     })
 }
 
-fn limited(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
+fn read_with_size_limit(path: &Path, limit: u64) -> Result<Vec<u8>, TextFileProblem> {
     let file = File::open(path)?;
     let metadata = file.metadata()?;
     if metadata.len() > limit {
-        return Err(Problem::TooLarge { limit });
+        return Err(TextFileProblem::TooLarge { limit });
     }
     // Growing would copy a stream and double its memory, whereas reserved pages cost nothing until they are written.
     let capacity = if metadata.is_file() { metadata.len() } else { limit };
@@ -85,25 +87,29 @@ fn limited(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
     let _ = bytes.try_reserve_exact((capacity as usize).saturating_add(1));
     file.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > limit {
-        return Err(Problem::TooLarge { limit });
+        return Err(TextFileProblem::TooLarge { limit });
     }
     Ok(bytes)
 }
 
 /// Decodes the contents of a text file as [`read`] does.
-pub fn decode(bytes: Vec<u8>) -> Result<String, Problem> {
+pub fn decode(bytes: Vec<u8>) -> Result<String, TextFileProblem> {
     // Without a byte order mark, UTF-16 shows in the NUL half of its first characters, which are ASCII in all our formats.
     let text = match bytes[..] {
-        [0xff, 0xfe, 0, 0, ..] => utf32(&bytes, u32::from_le_bytes)?,
-        [0, 0, 0xfe, 0xff, ..] => utf32(&bytes, u32::from_be_bytes)?,
-        [0xff, 0xfe, ..] | [1..0x80, 0] | [1..0x80, 0, 1..=0xff, _, ..] => utf16(&bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..0x80] | [0, 1..0x80, _, 1..=0xff, ..] => utf16(&bytes, u16::from_be_bytes)?,
-        _ => utf8(bytes)?,
+        [0xff, 0xfe, 0, 0, ..] => decode_utf32_text(&bytes, u32::from_le_bytes)?,
+        [0, 0, 0xfe, 0xff, ..] => decode_utf32_text(&bytes, u32::from_be_bytes)?,
+        [0xff, 0xfe, ..] | [1..0x80, 0] | [1..0x80, 0, 1..=0xff, _, ..] => {
+            decode_utf16_text(&bytes, u16::from_le_bytes)?
+        }
+        [0xfe, 0xff, ..] | [0, 1..0x80] | [0, 1..0x80, _, 1..=0xff, ..] => {
+            decode_utf16_text(&bytes, u16::from_be_bytes)?
+        }
+        _ => decode_utf8_text(bytes)?,
     };
-    let mut text = normalised(text);
+    let mut text = normalise_newlines_and_boms(text);
     if let Some(at) = text.find('\0') {
-        return Err(Problem::Binary {
-            line: next_line(&text[..at]),
+        return Err(TextFileProblem::Binary {
+            line: line_number_after(&text[..at]),
         });
     }
     text.truncate(text.trim_end_matches(DOS_END_OF_FILE).len());
@@ -111,7 +117,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, Problem> {
 }
 
 /// Makes line endings LF, and drops the byte order mark from the start of each line: `cat` leaves one per joined file.
-fn normalised(mut text: String) -> String {
+fn normalise_newlines_and_boms(mut text: String) -> String {
     if text.contains('\r') {
         text = text.replace("\r\n", "\n").replace('\r', "\n");
     }
@@ -123,11 +129,11 @@ fn normalised(mut text: String) -> String {
 }
 
 /// The number of the line that the character after `before` is in.
-fn next_line(before: &str) -> usize {
+fn line_number_after(before: &str) -> usize {
     1 + before.matches(['\n', '\r']).count() - before.matches("\r\n").count()
 }
 
-fn utf8(bytes: Vec<u8>) -> Result<String, Problem> {
+fn decode_utf8_text(bytes: Vec<u8>) -> Result<String, TextFileProblem> {
     let bytes = match String::from_utf8(bytes) {
         Ok(text) => return Ok(text),
         Err(error) => error.into_bytes(),
@@ -137,12 +143,12 @@ fn utf8(bytes: Vec<u8>) -> Result<String, Problem> {
         let lossy = String::from_utf8_lossy(line);
         let is_comment = lossy.trim_start_matches(BYTE_ORDER_MARK).trim_start().starts_with('#');
         if !is_comment && str::from_utf8(line).is_err() {
-            let line = next_line(&text);
+            let line = line_number_after(&text);
             return Err(match bytes.iter().position(|byte| *byte == 0) {
-                Some(at) => Problem::Binary {
-                    line: next_line(&String::from_utf8_lossy(&bytes[..at])),
+                Some(at) => TextFileProblem::Binary {
+                    line: line_number_after(&String::from_utf8_lossy(&bytes[..at])),
                 },
-                None => Problem::Encoding {
+                None => TextFileProblem::Encoding {
                     line,
                     encoding: "UTF-8",
                 },
@@ -153,30 +159,30 @@ fn utf8(bytes: Vec<u8>) -> Result<String, Problem> {
     Ok(text)
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
+fn decode_utf16_text(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, TextFileProblem> {
     let (units, rest) = bytes.as_chunks();
     let characters = char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok);
-    collect(characters, rest, "UTF-16")
+    join_decoded_characters(characters, rest, "UTF-16")
 }
 
-fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<String, Problem> {
+fn decode_utf32_text(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<String, TextFileProblem> {
     let (units, rest) = bytes.as_chunks();
-    collect(units.iter().copied().map(unit).map(char::from_u32), rest, "UTF-32")
+    join_decoded_characters(units.iter().copied().map(unit).map(char::from_u32), rest, "UTF-32")
 }
 
 /// Joins decoded characters. `None` is an invalid one, and `rest` holds the bytes of a truncated last one.
-fn collect(
+fn join_decoded_characters(
     characters: impl Iterator<Item = Option<char>>,
     rest: &[u8],
     encoding: &'static str,
-) -> Result<String, Problem> {
+) -> Result<String, TextFileProblem> {
     let mut text = String::new();
     for character in characters.chain(rest.first().map(|_| None)) {
         match character {
             Some(character) => text.push(character),
             None => {
-                let line = next_line(&text);
-                return Err(Problem::Encoding { line, encoding });
+                let line = line_number_after(&text);
+                return Err(TextFileProblem::Encoding { line, encoding });
             }
         }
     }
@@ -238,7 +244,7 @@ mod tests {
     #[test]
     fn an_endless_file_is_refused_at_the_limit() {
         let error = read(Path::new("/dev/zero"), MIB).unwrap_err();
-        assert!(matches!(error.problem, Problem::TooLarge { limit: MIB }));
+        assert!(matches!(error.problem, TextFileProblem::TooLarge { limit: MIB }));
         assert!(
             error
                 .to_string()

@@ -4,34 +4,34 @@ use crate::frame::Frame;
 use crate::object_name::{Name, Wanted};
 use serde::{Deserialize, Serialize};
 
-/// A thread, named by how it came to be.
+/// A thread of the tested program, identified by its number and by where it was created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Thread {
-    /// Number in its run, in order of creation; 0 is the main thread.
+    /// The thread's number in its run, in order of creation; 0 is the main thread.
     pub number: u32,
-    /// The name that the program gave it.
+    /// The name that the program gave the thread.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Function that it started in, or the outermost one known.
+    /// The function in which the thread started, or its outermost known function.
     #[serde(serialize_with = "crate::names::serialize_optional")]
     pub start: Option<String>,
-    /// Number of its creator.
+    /// The number of the thread that created this one.
     pub parent: Option<u32>,
-    /// Where it was created, innermost first.
+    /// The stack at which the thread was created, innermost frame first.
     pub created: Vec<Frame>,
 }
 
-/// A lock held or wanted.
+/// A lock that a thread holds or waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Lock {
-    /// `mutex`, `rwlock`, and so on.
+    /// The kind of lock: `mutex`, `rwlock`, and so on.
     pub kind: String,
-    /// Its name, if it has one.
+    /// The name by which the report refers to the lock.
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub name: Name,
-    /// Whether it is held for reading only.
+    /// Whether the lock is held for reading only.
     pub shared: bool,
 }
 
@@ -39,31 +39,31 @@ pub struct Lock {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Waiting {
-    /// Who.
+    /// The thread that waits.
     pub thread: Thread,
-    /// What for.
+    /// The object or event that the thread waits for.
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub wants: Wanted,
-    /// The thread that has it.
+    /// The number of the thread that holds the awaited object.
     pub holder: Option<u32>,
-    /// What it holds itself.
+    /// The locks that the waiting thread holds.
     pub locks: Vec<Lock>,
-    /// Where it waits.
+    /// The stack at which the thread waits.
     pub stack: Vec<Frame>,
 }
 
-/// A place in a run.
+/// A point in a run: a thread and its stack at that moment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Place {
-    /// Which thread.
+    /// The thread that was at this point.
     pub thread: Thread,
-    /// Where it stood.
+    /// The thread's stack at this point.
     pub stack: Vec<Frame>,
 }
 
 impl Thread {
-    /// `thread T1 "worker"`, or `main thread`.
+    /// The thread's label in reports, with its name: `thread T1 "worker"`, or `main thread`.
     pub fn label(&self) -> String {
         match self.number {
             0 => "main thread".into(),
@@ -71,7 +71,7 @@ impl Thread {
         }
     }
 
-    /// `thread T1`, or `main thread`.
+    /// The thread's label in reports, without its name: `thread T1`, or `main thread`.
     pub(crate) fn short_label(&self) -> String {
         match self.number {
             0 => "main thread".into(),

@@ -8,29 +8,30 @@ use serde::{Deserialize, Serialize};
 /// The end of the sentence about a wait that a signal has ended.
 pub const INTERRUPTED: &str = ", and a signal interrupts that call (EINTR)";
 
-/// What happens in a minimised run, as far as it matters.
+/// The trace of a minimised run: the events that matter for the finding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Story {
-    /// Times that a thread lost the turn though it could have gone on.
+    /// The number of times that a thread was preempted although it could have continued.
     pub preemptions: u32,
-    /// Milliseconds in all for which threads that could run stand still, so that a sleep or a timed wait of another ends first.
+    /// The total milliseconds for which runnable threads are stalled, so that another thread's sleep or timed wait ends first.
     #[serde(default)]
     pub stalled_ms: u64,
-    /// What the threads do, in order: the beginning, what is around the swap, the end. A gap in their numbers is what
-    /// is left out.
+    /// The events in order: those at the beginning, those around the pair in `swap`, and those at the end. A gap in their numbers means
+    /// that events are omitted.
     pub events: Vec<Event>,
-    /// Events that are left out.
+    /// The number of events that are omitted from the trace.
     pub left_out: u32,
-    /// The two events whose swap makes it go away.
+    /// The two events whose reordering makes the failure go away.
     pub swap: Option<Swap>,
-    /// The threads of those two events.
+    /// The threads of the two events in `swap`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub threads: Vec<Thread>,
-    /// In a run that is stuck, the threads that went on when they were woken spuriously. The others have a reason to wait.
+    /// In a run where all threads are blocked: the threads that continued when they were woken spuriously. The others have a reason to
+    /// wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<u32>>,
-    /// The tasks that the events name.
+    /// The async tasks and coroutines that the events refer to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TracedTask>,
     /// The fields of heap blocks that the events name by their addresses, as far as they are known.
@@ -54,60 +55,60 @@ pub struct FieldAt {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TracedTask {
-    /// From 1, in order of the tasks' first steps in the run.
+    /// The task's number, counted from 1 in order of the tasks' first steps in the run.
     pub number: u32,
-    /// Where it was spawned, innermost frame first.
+    /// The stack at which the task was spawned, innermost frame first.
     pub spawned: Vec<Frame>,
 }
 
-/// Something that a thread does.
+/// One step of a thread in a trace, such as a memory access or the locking of a mutex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Event {
-    /// From 1, those that are left out counted.
+    /// The event's position in the trace, counted from 1 and including omitted events.
     pub number: u32,
-    /// Who; 0 is the main thread.
+    /// The number of the thread that performs the event; 0 is the main thread.
     pub thread: u32,
-    /// What: `locks mutex `a``.
+    /// A description of what the thread does, such as "locks mutex `a`".
     pub does: String,
-    /// Its effect on synchronisation, if it has one.
+    /// The event's effect on synchronisation, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Effect>,
-    /// What it works on: a name in backticks, an address, or a thread.
+    /// The object that the event operates on: a name in backticks, an address, or a thread.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub object: Option<Name>,
-    /// The scalar that it finds, as a little-endian number.
+    /// The value in memory before the event, as a little-endian number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<String>,
-    /// The scalar that it leaves, if it may write.
+    /// The value in memory after the event, if the event may write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// The number of the async task or coroutine that its thread runs.
+    /// The number of the async task or coroutine that the event's thread runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<u32>,
-    /// The locks that its thread holds.
+    /// The locks that the event's thread holds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub locks: Vec<Lock>,
-    /// Its stack, innermost frame first.
+    /// The stack of the event, innermost frame first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stack: Vec<Frame>,
-    /// Where.
+    /// The source location of the event.
     pub at: Option<Frame>,
-    /// Where a replay finds it.
+    /// The process and scheduling point at which a replay finds the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Position>,
 }
 
-/// Two events and what comes of it the other way round.
+/// Two events of a failing trace, and the result of running them in the opposite order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Swap {
-    /// Number of the event that comes first in the story.
+    /// The number of the event that comes first in the trace.
     pub first: u32,
-    /// Number of the one that comes second, or would have.
+    /// The number of the event that comes second in the trace, or would have come second.
     pub second: u32,
-    /// How the run ended in which the second came first.
+    /// How the run with the two events in the opposite order ended.
     pub outcome: String,
     /// Stack of the first event, innermost frame first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -118,16 +119,16 @@ pub struct Swap {
     /// Stack at which the second event's thread last used the same object, if it did.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_stack: Vec<Frame>,
-    /// If the first event's thread is preempted before the second event: the stacks of its steps before and after that.
+    /// If the first event's thread is preempted before the second event: the stacks of that thread's steps before and after the preemption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_preempted: Option<[Vec<Frame>; 2]>,
-    /// The events at the same objects in the run that ended with `outcome`. Empty if that run was not traced.
+    /// The events on the same objects in the run with the opposite order, which ended with `outcome`. Empty if that run was not traced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passing: Vec<Event>,
     /// Number of the second event in `passing`.
-    #[serde(default, skip_serializing_if = "none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub second_in_passing: u32,
-    /// Where the window for the preemption opens, if that is at another object than these two events use.
+    /// The event after which a preemption makes the run fail, if that event uses another object than the two swapped events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<Box<Window>>,
     /// The run also fails if the preemption comes shortly after the second event.
@@ -135,13 +136,14 @@ pub struct Swap {
     pub fails_later: bool,
 }
 
-/// The run passes if a thread is preempted before one event, and fails if it is preempted after it.
+/// The start of the interval in which a preemption causes the failure: the run passes if the thread is preempted before one event, and
+/// fails if after it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Window {
-    /// That event.
+    /// The event after which a preemption of its thread makes the run fail.
     pub opens: Event,
-    /// The other thread's next event at the same object.
+    /// The other thread's next event on the same object as `opens`.
     pub observes: Event,
 }
 
@@ -150,15 +152,15 @@ pub struct Window {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// It acquires a lock.
+    /// The step acquires a lock.
     Locks,
-    /// It releases a lock.
+    /// The step releases a lock.
     Unlocks,
-    /// It blocks.
+    /// The step blocks its thread.
     Waits,
-    /// It wakes waiting threads, if there are any.
+    /// The step wakes waiting threads, if there are any.
     Signals,
-    /// Its thread is preempted.
+    /// The step's thread is preempted.
     Preempted,
 }
 
@@ -175,12 +177,12 @@ pub struct Position {
 }
 
 impl Event {
-    /// Whether it works on this object.
-    pub fn is_at(&self, object: &Name) -> bool {
-        self.object.as_ref().is_some_and(|own| own.is_same(object))
+    /// Whether the event operates on this object.
+    pub fn operates_on(&self, object: &Name) -> bool {
+        self.object.as_ref().is_some_and(|own| own.names_same_object(object))
     }
 }
 
-fn none(count: &u32) -> bool {
+fn is_zero(count: &u32) -> bool {
     *count == 0
 }

@@ -1,6 +1,6 @@
 //! What kept a race from being proven, and which kinds of search had to stay off.
 
-use crate::text::{listed, printable};
+use crate::text::{abbreviated_list, printable};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -11,14 +11,14 @@ use std::fmt;
 pub enum Unproven {
     /// Code whose synchronisation deadheat cannot see may order the accesses.
     UnseenCode {
-        /// The files, assembly statements or calls.
+        /// The files, assembly statements or calls whose synchronisation deadheat cannot see.
         places: Vec<String>,
     },
     /// The kernel may order the accesses, or they may touch different bytes.
     NotShown,
     /// A run showed the race, but its schedule did not repeat.
     NotRepeated,
-    /// A limit stopped the runs that would prove it.
+    /// A limit stopped the runs that would prove the race.
     NoTime,
 }
 
@@ -26,13 +26,13 @@ pub enum Unproven {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DisabledSearch {
-    /// Which one.
+    /// The kind of search that was disabled.
     pub search: SearchKind,
-    /// The file, call or property of the program that turned it off.
+    /// The file, call or property of the program that disabled the search.
     pub place: String,
 }
 
-/// A kind of search that unseen code can turn off.
+/// A kind of search that uninstrumented code can force deadheat to disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -49,7 +49,9 @@ impl fmt::Display for Unproven {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a run left the accesses unordered, but ")?;
         match self {
-            Unproven::UnseenCode { places } => write!(f, "uninstrumented code may order them: {}", listed(places)),
+            Unproven::UnseenCode { places } => {
+                write!(f, "uninstrumented code may order them: {}", abbreviated_list(places))
+            }
             Unproven::NotShown => f.write_str("the kernel may order them, or they may touch different bytes"),
             Unproven::NotRepeated => f.write_str("its schedule did not repeat"),
             Unproven::NoTime => f.write_str("a limit stopped the runs that would prove the race"),
@@ -57,14 +59,14 @@ impl fmt::Display for Unproven {
     }
 }
 
-/// The sentences for the last line of a report, each after a space. Empty if nothing was off.
-pub(crate) fn disabled_sentences(disabled: &[DisabledSearch]) -> String {
+/// The sentences for the last line of a report that say which searches were disabled and why, each after a space. Empty if none was.
+pub(crate) fn describe_disabled_searches(disabled: &[DisabledSearch]) -> String {
     let kinds = [
         (SearchKind::UnorderedProofs, "Some races cannot be proven"),
         (SearchKind::StaleReads, "Weak memory orders were not tried"),
     ];
     let sentence = |(kind, name): (SearchKind, &str)| {
-        let places = listed(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
+        let places = abbreviated_list(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
         (!places.is_empty()).then(|| format!(" {name} because of {}.", printable(&places)))
     };
     if disabled.iter().any(|d| d.search == SearchKind::OutsideExtensions) {

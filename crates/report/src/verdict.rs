@@ -1,17 +1,23 @@
-//! The figures of a search, what it has left and how to go on. The verdict line with the published names is for JUnit.
+//! Describes what a search covered, what it left undone, and how to continue it. The verdict line, which uses the published verdict names,
+//! is for JUnit.
 
-use crate::completeness::{Effort, LEAST_SCHEDULES, Remaining};
+use crate::completeness::{Effort, MIN_SCHEDULES_PER_TEST, Remaining};
 use crate::stats::Stats;
 use crate::stop::Stop;
 use crate::words::count;
 
-const RAISE_TOTAL_BUDGET: &str = "run the command again with a larger --total-budget";
+const RAISE_TOTAL_BUDGET_ADVICE: &str = "run the command again with a larger --total-budget";
 
-/// The verdict line. Commands that do not hunt have none.
+/// The line that says whether the search was complete, what it covered and how to continue. `None` for commands that do not search for
+/// bugs.
 pub fn line(stats: &Stats) -> Option<String> {
-    let disabled = crate::unproven::disabled_sentences(&stats.disabled);
+    let disabled = crate::unproven::describe_disabled_searches(&stats.disabled);
     if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
-        return Some(format!("exhaustive: {}; {}", executions.all(), coverage(stats)));
+        return Some(format!(
+            "exhaustive: {}; {}",
+            executions.describe_full_coverage(),
+            describe_search_coverage(stats)
+        ));
     }
     if stats.complete.get() {
         let more = match stats.effort {
@@ -19,28 +25,28 @@ pub fn line(stats: &Stats) -> Option<String> {
             _ if disabled.is_empty() => "",
             _ => ".",
         };
-        return Some(format!("complete: {}{more}{disabled}", coverage(stats)));
+        return Some(format!("complete: {}{more}{disabled}", describe_search_coverage(stats)));
     }
     if stats.remaining.is_empty() {
         return None;
     }
     if stats.checked {
-        let price = stats.price.map(|price| format!("; {}", price.words()));
+        let price = stats.price.map(|price| format!("; {}", price.summary_text()));
         return Some(format!(
             "checked: {}{}. To search further: --require-complete, or a --budget.{disabled}",
-            coverage(stats),
+            describe_search_coverage(stats),
             price.unwrap_or_default()
         ));
     }
     let mut advice: Vec<&str> = Vec::new();
     for reason in &stats.remaining {
-        let step = next_step(*reason, stats);
+        let step = advice_for_remaining_work(*reason, stats);
         if !advice.contains(&step) {
             advice.push(step);
         }
     }
-    let coverage = match has_coverage(stats) {
-        true => format!(": {}", coverage(stats)),
+    let coverage = match has_schedule_search_statistics(stats) {
+        true => format!(": {}", describe_search_coverage(stats)),
         false => String::new(),
     };
     let (left, advice) = (left(&stats.remaining), advice.join("; "));
@@ -49,8 +55,8 @@ pub fn line(stats: &Stats) -> Option<String> {
     ))
 }
 
-/// A scan and a stored report can be incomplete too, and have no figures of a search.
-fn has_coverage(stats: &Stats) -> bool {
+/// Whether there is search coverage to report. A static scan or a stored report can be incomplete without having any.
+fn has_schedule_search_statistics(stats: &Stats) -> bool {
     let is_missing = |left: &Remaining| {
         matches!(
             left,
@@ -60,7 +66,7 @@ fn has_coverage(stats: &Stats) -> bool {
     stats.schedules > 0 || stats.complete.get() || !stats.remaining.iter().all(is_missing)
 }
 
-/// The verdict without coverage and advice, for one row of a list of programs or tests.
+/// Says whether a search was complete and, if not, what is left, for one row of a list of programs or tests.
 pub fn short(complete: bool, remaining: &[Remaining]) -> String {
     match (complete, remaining) {
         (true, _) => "complete".into(),
@@ -69,9 +75,9 @@ pub fn short(complete: bool, remaining: &[Remaining]) -> String {
     }
 }
 
-pub(crate) fn coverage(stats: &Stats) -> String {
+pub(crate) fn describe_search_coverage(stats: &Stats) -> String {
     let search = &stats.search;
-    let mut parts = Vec::from_iter(stats.scenarios.map(|scenarios| scenarios.words()));
+    let mut parts = Vec::from_iter(stats.scenarios.map(|scenarios| scenarios.summary_text()));
     // Without other tests, the further figures would only be those of the runs that describe the generated ones.
     if !parts.is_empty() && search.edges == 0 && stats.candidates == 0 {
         return parts.remove(0);
@@ -132,10 +138,14 @@ pub(crate) fn coverage(stats: &Stats) -> String {
         0 => schedules,
         quiet => format!("{schedules} (nothing new in the last {quiet})"),
     });
-    parts.extend(stats.executions.and_then(|executions| executions.some()));
+    parts.extend(
+        stats
+            .executions
+            .and_then(|executions| executions.describe_partial_coverage()),
+    );
     if search.tests_with_few_schedules > 0 {
         let tests = count(search.tests_with_few_schedules.into(), "test");
-        parts.push(format!("{tests} with fewer than {LEAST_SCHEDULES} schedules"));
+        parts.push(format!("{tests} with fewer than {MIN_SCHEDULES_PER_TEST} schedules"));
     }
     if search.tests_reused > 0 {
         parts.push(format!(
@@ -211,7 +221,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
+pub(crate) fn advice_for_remaining_work(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
     // A suite is not stopped when one of its tests is.
     let is_out_of_runs = stats.stopped == Some(Stop::Tries) || stats.search.ended_by_runs > 0;
@@ -272,8 +282,8 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
             "fix any finding, and run the command again with another --seed"
         }
         // Tests that a suite has not started count as its inputs.
-        Remaining::InputsNotHunted { .. } if stats.inputs.is_none() => RAISE_TOTAL_BUDGET,
-        _ if stats.expected_seconds.is_some() && stats.stopped == Some(Stop::Budget) => RAISE_TOTAL_BUDGET,
+        Remaining::InputsNotHunted { .. } if stats.inputs.is_none() => RAISE_TOTAL_BUDGET_ADVICE,
+        _ if stats.expected_seconds.is_some() && stats.stopped == Some(Stop::Budget) => RAISE_TOTAL_BUDGET_ADVICE,
         _ if is_out_of_runs => "raise --runs, or use --budget instead",
         // A total budget is divided among the tests, so either option may have stopped one.
         _ if stats.expected_seconds.is_some() => "raise --budget or --total-budget, whichever you have set",
@@ -302,7 +312,7 @@ mod tests {
             },
             ..Stats::default()
         };
-        stats.conclude(crate::run_record::tests::PASSED, remaining);
+        stats.decide_completeness(crate::run_record::tests::PASSING_RUN_RECORD, remaining);
         stats
     }
 
@@ -342,11 +352,11 @@ mod tests {
             Remaining::UntestedEdges { count: 2 },
         );
         let mut suite = hunt(vec![unstarted, edges]);
-        assert_eq!(next_step(unstarted, &suite), RAISE_TOTAL_BUDGET);
+        assert_eq!(advice_for_remaining_work(unstarted, &suite), RAISE_TOTAL_BUDGET_ADVICE);
         (suite.expected_seconds, suite.stopped) = (Some(20.0), Some(Stop::Budget));
-        assert_eq!(next_step(edges, &suite), RAISE_TOTAL_BUDGET);
+        assert_eq!(advice_for_remaining_work(edges, &suite), RAISE_TOTAL_BUDGET_ADVICE);
         (suite.stopped, suite.search.ended_by_budget) = (None, 1);
-        assert!(next_step(edges, &suite).contains("--budget or --total-budget"));
+        assert!(advice_for_remaining_work(edges, &suite).contains("--budget or --total-budget"));
     }
 
     #[test]
@@ -358,10 +368,13 @@ mod tests {
     fn another_seed_is_advised_only_if_no_search_was_cut() {
         let edges = Remaining::UntestedEdges { count: 2 };
         let mut suite = hunt(vec![edges]);
-        assert!(next_step(edges, &suite).contains("another --seed"));
+        assert!(advice_for_remaining_work(edges, &suite).contains("another --seed"));
         suite.search.ended_by_budget = 1;
-        assert_eq!(next_step(edges, &suite), "run the command again with a larger --budget");
+        assert_eq!(
+            advice_for_remaining_work(edges, &suite),
+            "run the command again with a larger --budget"
+        );
         (suite.search.ended_by_budget, suite.search.ended_by_runs) = (0, 1);
-        assert!(next_step(edges, &suite).starts_with("raise --runs"));
+        assert!(advice_for_remaining_work(edges, &suite).starts_with("raise --runs"));
     }
 }

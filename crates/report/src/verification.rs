@@ -3,11 +3,13 @@
 mod comparison;
 mod obstacle;
 
-pub use comparison::Comparison;
-pub use obstacle::{Failure, Obstacle, entered_functions, newly_hidden};
+pub use comparison::BuildComparison;
+pub use obstacle::{
+    DefaultScheduleFailure, VerificationObstacle, find_new_detection_obstacle, non_inlined_user_functions,
+};
 
 use crate::completeness::Remaining;
-use crate::conclusion::{self, Overall};
+use crate::conclusion::{self, OverallResult};
 use crate::exit;
 use crate::finding::Finding;
 use crate::notice::Notice;
@@ -18,66 +20,67 @@ use deadheat_model::FindingKind;
 use serde::Serialize;
 use std::fmt::Write;
 
-/// What became of the finding.
+/// Whether a finding still occurs in the rebuilt program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
-    /// Its recorded run still repeats.
+pub enum FixStatus {
+    /// The finding's recorded run still repeats in the new build.
     Unchanged,
-    /// A new run shows it.
+    /// A new run of the new build shows the finding.
     StillThere,
-    /// Its failure, or a new one, now happens in every run.
+    /// The finding's failure, or a new one, now happens in every run.
     FailsAlways,
-    /// No run showed it, but the new build has a finding that the old one was not known to have.
+    /// No run showed the finding, but the new build has a finding that the old one was not known to have.
     Replaced,
-    /// No run showed it.
+    /// No run of the new build showed the finding.
     NotReproduced,
-    /// No run showed it, but the runs of its own statements and schedule were not finished, or the program fails or does not end.
+    /// No run showed the finding, but the runs that target its statements and schedule were not finished, or the program fails or does not
+    /// end.
     Unknown,
-    /// The new build does not execute or check its test.
+    /// The new build does not execute or check the finding's test.
     NotRun,
 }
 
 /// The result of a verification. This is also its JSON format.
 #[derive(Clone, Debug, Serialize)]
-pub struct Verification {
-    /// What became of the finding.
-    pub answer: Answer,
-    /// Whether the search for it was finished.
+pub struct VerificationResult {
+    /// Whether the finding still occurs in the new build.
+    pub answer: FixStatus,
+    /// Whether the search for the finding in the new build was finished.
     pub complete: bool,
     /// The finding as it was stored.
     pub before: Finding,
-    /// The runs that hunts made in the old build, with its input.
+    /// The number of runs that searches made in the old build with the finding's input.
     pub runs_before: u64,
     /// The finding that the answer is about, if the new build has one.
     pub now: Option<Finding>,
-    /// The other real findings of the new build, one entry each.
+    /// The other proven findings of the new build, one for each cause.
     pub others: Vec<Finding>,
     /// The id of another failure at which the search for failures stopped.
     pub hidden_by: Option<String>,
     /// Whether the answer is unknown because the old build ended by itself, and the new one does not.
     pub no_longer_ends: bool,
-    /// What prevents an answer, or how the program fails in every run.
-    pub reason: Option<Obstacle>,
-    /// The statistics of the hunt in the new build, with the runs of all its rounds.
+    /// The reason that prevents an answer, or the way in which the program fails in every run.
+    pub reason: Option<VerificationObstacle>,
+    /// The statistics of the search in the new build, with the runs of all its rounds.
     pub stats: Stats,
-    /// What limits the result.
+    /// Notices about the limits of the result.
     pub notices: Vec<Notice>,
 }
 
 /// Whether only a search for failures can show a finding. Races, lock cycles and misuses are predicted from runs that pass.
-pub fn needs_failure_search(finding: &Finding) -> bool {
+pub fn is_found_only_in_failing_runs(finding: &Finding) -> bool {
     !matches!(
         finding.kind,
         FindingKind::DataRace | FindingKind::Deadlock | FindingKind::SyncMisuse
     )
 }
 
-impl Verification {
+impl VerificationResult {
     /// The result for a finding whose recorded run still repeats.
-    pub fn unchanged(finding: &Finding, runs_before: u64) -> Verification {
-        Verification {
-            answer: Answer::Unchanged,
+    pub fn for_unchanged_finding(finding: &Finding, runs_before: u64) -> VerificationResult {
+        VerificationResult {
+            answer: FixStatus::Unchanged,
             complete: true,
             before: finding.clone(),
             runs_before,
@@ -92,22 +95,22 @@ impl Verification {
     }
 
     /// The result if no run could be finished.
-    pub fn unknown(finding: &Finding, runs_before: u64) -> Verification {
-        Verification {
-            answer: Answer::Unknown,
+    pub fn with_unknown_fix_status(finding: &Finding, runs_before: u64) -> VerificationResult {
+        VerificationResult {
+            answer: FixStatus::Unknown,
             complete: false,
             now: None,
-            ..Verification::unchanged(finding, runs_before)
+            ..VerificationResult::for_unchanged_finding(finding, runs_before)
         }
     }
 
-    /// Withdraws the answer, because it rests on runs that could not have shown a fix.
-    pub fn prevented_by(self, obstacle: Obstacle) -> Verification {
-        Verification {
-            answer: if obstacle.has_run() {
-                Answer::Unknown
+    /// Replaces the answer with `Unknown` or `NotRun`, because `obstacle` means that the runs could not have shown a fix.
+    pub fn invalidated_by(self, obstacle: VerificationObstacle) -> VerificationResult {
+        VerificationResult {
+            answer: if obstacle.was_test_executed() {
+                FixStatus::Unknown
             } else {
-                Answer::NotRun
+                FixStatus::NotRun
             },
             complete: false,
             reason: Some(obstacle),
@@ -115,22 +118,22 @@ impl Verification {
         }
     }
 
-    /// The exit status.
-    pub fn status(&self, require_complete: bool) -> u8 {
+    /// The exit status of `deadheat verify` for this result.
+    pub fn exit_status(&self, require_complete: bool) -> u8 {
         match self.answer {
-            Answer::NotReproduced => exit::if_complete(exit::NOTHING, self.complete, require_complete),
-            Answer::Unknown | Answer::NotRun => exit::FAILED,
+            FixStatus::NotReproduced => exit::if_complete(exit::NOTHING, self.complete, require_complete),
+            FixStatus::Unknown | FixStatus::NotRun => exit::FAILED,
             _ => exit::FOUND,
         }
     }
 
     /// The result as JSON.
-    pub fn json(&self) -> String {
+    pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
 
-    /// The result for a person. `store` is the option that names the store, with a trailing space, or empty.
-    pub fn text(&self, store: &str) -> String {
+    /// The result as human-readable text. `store` is the command-line option that names the store, with a trailing space, or empty.
+    pub fn to_text(&self, store: &str) -> String {
         let id = &self.before.id;
         let mut text = format!("{id} was: {}\n", words::summary(&self.before));
         for other in &self.others {
@@ -149,19 +152,19 @@ impl Verification {
             count(self.stats.runs, "run")
         );
         let _ = match (self.answer, &self.reason) {
-            (Answer::Unchanged, _) => writeln!(
+            (FixStatus::Unchanged, _) => writeln!(
                 text,
                 "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
             ),
-            (Answer::StillThere, _) => writeln!(text, "{id}: still there"),
-            (Answer::FailsAlways, _) => writeln!(
+            (FixStatus::StillThere, _) => writeln!(text, "{id}: still there"),
+            (FixStatus::FailsAlways, _) => writeln!(
                 text,
                 "{id}: not fixed: the program now fails under the default schedule"
             ),
-            (Answer::Replaced, _) => writeln!(text, "{id}: {missed}. But the new build has a new finding"),
-            (Answer::NotReproduced, _) => writeln!(text, "{id}: {missed}\n{}", self.coverage()),
-            (Answer::NotRun, Some(reason)) => writeln!(text, "{id}: not verified: {reason}"),
-            (_, Some(reason @ Obstacle::Endless(_))) => writeln!(
+            (FixStatus::Replaced, _) => writeln!(text, "{id}: {missed}. But the new build has a new finding"),
+            (FixStatus::NotReproduced, _) => writeln!(text, "{id}: {missed}\n{}", self.describe_search_extent()),
+            (FixStatus::NotRun, Some(reason)) => writeln!(text, "{id}: not verified: {reason}"),
+            (_, Some(reason @ VerificationObstacle::Endless(_))) => writeln!(
                 text,
                 "{id}: unknown: {}{reason}. Look for a thread that waits forever; if the program is only slow, raise \
                  --budget and --timeout",
@@ -177,7 +180,7 @@ impl Verification {
                 "{id}: unknown: the runs of its own statements and schedule were not finished; raise --budget and --timeout"
             ),
         };
-        if let Some(Obstacle::Fails(Some(failure))) = &self.reason {
+        if let Some(VerificationObstacle::Fails(Some(failure))) = &self.reason {
             for line in &failure.output {
                 let _ = writeln!(text, "  | {}", printable(line));
             }
@@ -189,21 +192,21 @@ impl Verification {
         text
     }
 
-    /// Whether the search has ended only because it has spent its price.
-    fn has_had_price(&self) -> bool {
+    /// Whether the search ended only because it spent its default budget.
+    fn has_spent_default_budget(&self) -> bool {
         let Stats { record, remaining, .. } = &self.stats;
-        let lacks_only_depth = !remaining.is_empty() && remaining.iter().all(Remaining::is_depth);
-        lacks_only_depth && record.is_some_and(|record| record.has_had_share)
+        let lacks_only_depth = !remaining.is_empty() && remaining.iter().all(Remaining::only_needs_more_schedules);
+        lacks_only_depth && record.is_some_and(|record| record.has_spent_default_budget)
     }
 
-    /// How far the search got, and how to go on.
-    fn coverage(&self) -> String {
+    /// A sentence that says how far the search in the new build got, and how to continue it.
+    fn describe_search_extent(&self) -> String {
         let stats = &self.stats;
         match &self.hidden_by {
             Some(other) => {
                 format!("not fully checked: the search for failures stopped at {other}. Fix that, then verify again.")
             }
-            None if self.has_had_price() => format!(
+            None if self.has_spent_default_budget() => format!(
                 "passed: the test is long, so it had only {}. To try more, pass a --budget.",
                 count(stats.schedules.into(), "schedule")
             ),
@@ -217,14 +220,14 @@ impl Verification {
             }
             None => {
                 let result = if self.complete {
-                    Overall::Passed
+                    OverallResult::Passed
                 } else {
-                    Overall::NotFullyChecked
+                    OverallResult::NotFullyChecked
                 };
                 format!(
                     "{}: deadheat found no new bug{}",
-                    result.words(),
-                    conclusion::depth(stats)
+                    result.label(),
+                    conclusion::describe_search_extent(stats)
                 )
             }
         }

@@ -1,4 +1,4 @@
-//! What a finding needs of weak memory, and how to forbid that.
+//! The weak-memory behaviour that a finding depends on, and the stronger memory orderings that would forbid it.
 
 use crate::frame::Frame;
 use crate::object_name::Name;
@@ -7,17 +7,17 @@ use deadheat_model::MemoryOrder;
 use deadheat_model::weak::AtomicAction;
 use serde::{Deserialize, Serialize};
 
-/// The weak behaviour of the run that shows a finding.
+/// The weak-memory behaviour, such as stale reads, in the run that shows a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WeakMemory {
-    /// The fewest stale reads and spurious failures that were found to be enough.
+    /// The smallest set of stale reads and spurious failures that was found to trigger the finding.
     pub stale_reads: Vec<StaleRead>,
     /// Whether x86-64 can make this run. If not, it takes a weaker processor, or a compiler that reorders.
     pub on_x86: bool,
     /// The smallest change of orderings that was found to forbid this execution; empty if none was.
     pub strengthening: Vec<Change>,
-    /// Whether a further search under that change did not show the finding.
+    /// Whether a further search with the orderings of `strengthening` did not show the finding.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tested: bool,
 }
@@ -34,9 +34,9 @@ pub struct StaleRead {
     pub load: Operation,
     /// The first store that a load misses, or the one that a store overtakes, if it is known.
     pub missed: Option<Operation>,
-    /// The value that it reads or stores.
+    /// The value that the operation reads or stores.
     pub value: u64,
-    /// The newest value.
+    /// The newest value of the atomic variable.
     pub newest: u64,
 }
 
@@ -44,13 +44,13 @@ pub struct StaleRead {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Operation {
-    /// The number of its thread.
+    /// The number of the thread that performs the operation.
     pub thread: u32,
-    /// What it does.
+    /// The kind of operation, such as a load or a fence.
     pub action: Action,
-    /// Its memory ordering.
+    /// The memory ordering of the operation.
     pub ordering: Ordering,
-    /// Its stack, innermost frame first.
+    /// The stack of the operation, innermost frame first.
     pub stack: Vec<Frame>,
 }
 
@@ -58,9 +58,9 @@ pub struct Operation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Change {
-    /// The operation.
+    /// The atomic operation or fence whose ordering is too weak.
     pub operation: Operation,
-    /// The ordering that it needs.
+    /// The memory ordering that the operation needs.
     pub to: Ordering,
 }
 
@@ -117,48 +117,53 @@ impl From<MemoryOrder> for Ordering {
 }
 
 /// The frame in which an operation's ordering is written: the first outside the standard library's atomic types.
-pub fn statement(stack: &[Frame]) -> Option<&Frame> {
+pub fn frame_specifying_ordering(stack: &[Frame]) -> Option<&Frame> {
     let is_wrapper = |frame: &Frame| frame.of_system() && frame.file.contains("atomic");
     stack.iter().find(|frame| frame.line > 0 && !is_wrapper(frame))
 }
 
 impl Operation {
-    /// See [`statement`].
-    pub fn statement(&self) -> Option<&Frame> {
-        statement(&self.stack)
+    /// The frame in which this operation's ordering is written: the first outside the standard library's atomic types.
+    pub fn source_frame(&self) -> Option<&Frame> {
+        frame_specifying_ordering(&self.stack)
     }
 
-    /// Whether both are the same in the source.
-    pub fn is_at(&self, other: &Operation) -> bool {
-        self.action == other.action && self.statement().map(Frame::place) == other.statement().map(Frame::place)
+    /// Whether both operations are of the same kind and at the same source location.
+    pub fn is_same_in_source(&self, other: &Operation) -> bool {
+        self.action == other.action && self.source_frame().map(Frame::place) == other.source_frame().map(Frame::place)
     }
 
-    /// `relaxed load at a.c:3`.
-    fn describe(&self) -> String {
-        let at = self.statement().map(|frame| format!(" at {}", frame.place()));
+    /// Describes the operation by its ordering, kind and location, as in `relaxed load at a.c:3`.
+    fn describe_with_location(&self) -> String {
+        let at = self.source_frame().map(|frame| format!(" at {}", frame.place()));
         let (ordering, action) = (crate::schema::name(&self.ordering), crate::schema::name(&self.action));
         format!("{ordering} {action}{}", at.unwrap_or_default())
     }
 }
 
 impl StaleRead {
-    /// Whether it is a weak compare-exchange that fails although the values are equal.
+    /// Whether this is a weak compare-exchange that fails although the values are equal.
     pub(crate) fn is_spurious_failure(&self) -> bool {
         self.load.action == Action::ReadModifyWrite && self.missed.is_none() && self.value == self.newest
     }
 }
 
 impl WeakMemory {
-    /// The explanation, line by line.
-    pub fn why(&self) -> Vec<String> {
+    /// Explains the stale reads, reordered stores and spurious events of the run, line by line.
+    pub fn explanation_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         // A loop makes the same stale read in each round.
         let is_first = |(index, read): &(usize, &StaleRead)| {
-            let is_same = |other: &StaleRead| other.load.thread == read.load.thread && other.load.is_at(&read.load);
+            let is_same =
+                |other: &StaleRead| other.load.thread == read.load.thread && other.load.is_same_in_source(&read.load);
             !self.stale_reads[..*index].iter().any(is_same)
         };
         for (_, read) in self.stale_reads.iter().enumerate().filter(is_first) {
-            let (thread, variable, load) = (who(read.load.thread), &read.variable, read.load.describe());
+            let (thread, variable, load) = (
+                who(read.load.thread),
+                &read.variable,
+                read.load.describe_with_location(),
+            );
             if matches!(read.load.action, Action::Wait | Action::Signal) {
                 let stack = &read.load.stack;
                 let call = stack
@@ -182,14 +187,15 @@ impl WeakMemory {
                 ));
                 continue;
             }
-            let [value, newest] = [read.value, read.newest].map(number);
+            let [value, newest] = [read.value, read.newest].map(format_atomic_value);
             if read.load.action != Action::Load {
                 let write = match read.load.action {
                     Action::Store => format!("stores {value} to {variable}"),
                     _ => format!("updates an old value of {variable} to {value}"),
                 };
                 lines.push(format!("{thread} {write}, but it keeps the value {newest} ({load})"));
-                let earlier = |store: &Operation| format!("{}'s earlier {}", who(store.thread), store.describe());
+                let earlier =
+                    |store: &Operation| format!("{}'s earlier {}", who(store.thread), store.describe_with_location());
                 lines.extend(
                     read.missed
                         .iter()
@@ -207,7 +213,9 @@ impl WeakMemory {
                 "{thread} reads the old value {value} of {variable}{instead} ({load})"
             ));
             let missed = read.missed.iter();
-            lines.extend(missed.map(|store| format!("  it misses {}'s {}", who(store.thread), store.describe())));
+            lines.extend(
+                missed.map(|store| format!("  it misses {}'s {}", who(store.thread), store.describe_with_location())),
+            );
         }
         if self
             .stale_reads
@@ -223,17 +231,17 @@ impl WeakMemory {
         lines
     }
 
-    /// The orderings to change, line by line.
-    pub fn changes(&self) -> Vec<String> {
+    /// One line of advice for each memory ordering that should be made stronger.
+    pub fn ordering_advice_lines(&self) -> Vec<String> {
         let change = |change: &Change| {
             let to = crate::schema::name(&change.to);
-            format!("make the {} {to}", change.operation.describe())
+            format!("make the {} {to}", change.operation.describe_with_location())
         };
         self.strengthening.iter().map(change).collect()
     }
 
     /// What to do about spurious failures and wake-ups, line by line.
-    pub fn remedies(&self) -> Vec<String> {
+    pub fn spurious_event_advice_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         // Beside other weak behaviour, a spurious failure mostly only delays a thread that retries.
         if !self.stale_reads.is_empty() && self.stale_reads.iter().all(StaleRead::is_spurious_failure) {
@@ -245,13 +253,13 @@ impl WeakMemory {
         lines
     }
 
-    /// The operations that the finding is about, the one to change first.
-    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+    /// The atomic operations that the finding is about: first those whose ordering should change, then the stale reads.
+    pub fn involved_operations(&self) -> impl Iterator<Item = &Operation> {
         let changed = self.strengthening.iter().map(|change| &change.operation);
         changed.chain(self.stale_reads.iter().map(|read| &read.load))
     }
 }
 
-fn number(value: u64) -> String {
+fn format_atomic_value(value: u64) -> String {
     crate::text::value(&value.to_le_bytes(), 8).unwrap_or_default()
 }

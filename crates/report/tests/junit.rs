@@ -6,7 +6,7 @@ use deadheat_model::Verdict;
 use deadheat_report::exit::Threshold;
 use deadheat_report::format::{Options, write};
 use deadheat_report::stats::Stats;
-use deadheat_report::test_result::{Reason, TestResult, TestStatus};
+use deadheat_report::test_result::{TestResult, TestStatus, TestStatusReason};
 use deadheat_report::{Format, Notice, Remaining, Report, RunRecord};
 
 const PASSED: RunRecord = RunRecord {
@@ -15,7 +15,7 @@ const PASSED: RunRecord = RunRecord {
     has_all_threads: true,
     has_same_libraries: true,
     has_checked_output: true,
-    has_had_share: false,
+    has_spent_default_budget: false,
 };
 
 fn clean() -> TestResult {
@@ -23,7 +23,7 @@ fn clean() -> TestResult {
         threaded: true,
         ..TestResult::default()
     };
-    test.conclude(PASSED, Vec::new());
+    test.set_status_from_runs(PASSED, Vec::new());
     test
 }
 
@@ -37,7 +37,7 @@ fn hunt(remaining: Vec<Remaining>) -> Report {
         schedules: 3,
         ..Stats::default()
     };
-    stats.conclude(PASSED, remaining);
+    stats.decide_completeness(PASSED, remaining);
     Report {
         findings: Vec::new(),
         stats,
@@ -75,7 +75,7 @@ fn a_result_of_an_earlier_build_is_no_pass() {
 #[test]
 fn a_reason_does_not_hide_why_a_test_is_incomplete() {
     let test = TestResult {
-        reason: Some(Reason::FailsUnderControl),
+        reason: Some(TestStatusReason::FailsUnderControl),
         remaining: vec![
             Remaining::UnprovenRaces { count: 1 },
             Remaining::FailingTests { count: 1 },
@@ -83,7 +83,11 @@ fn a_reason_does_not_hide_why_a_test_is_incomplete() {
         ..TestResult::default()
     };
     let why = "no cause was found; not checked: 1 possible race not proven";
-    assert!(test.line().ends_with(&format!("{why})")), "{}", test.line());
+    assert!(
+        test.report_line().ends_with(&format!("{why})")),
+        "{}",
+        test.report_line()
+    );
     assert!(junit(&suite(test)).contains(why));
 }
 
@@ -95,7 +99,7 @@ fn no_field_holds_a_character_that_xml_forbids() {
         name: text.clone(),
         group: text.clone(),
         status: TestStatus::FailedByItself,
-        reason: Some(Reason::Text(text.clone())),
+        reason: Some(TestStatusReason::Text(text.clone())),
         output: text.clone(),
         ..TestResult::default()
     });
@@ -115,9 +119,9 @@ fn a_timing_finding_fails_its_test_only_on_request() {
     (finding.verdict, finding.tests) = (Verdict::Timing, vec!["sleeps".into()]);
     let id = finding.id.clone();
     report.findings.push(finding);
-    report.link_tests();
+    report.assign_findings_to_tests();
     let test = &report.tests[0];
-    assert!(test.status.has_passed() && test.line().ends_with(&format!("(timing assumption: {id})")));
+    assert!(test.status.has_passed() && test.report_line().ends_with(&format!("(timing assumption: {id})")));
     for (least, fails) in [
         (Verdict::Real, false),
         (Verdict::Timing, true),

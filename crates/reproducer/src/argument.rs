@@ -1,14 +1,15 @@
-//! Writes the argument of a call from its type and the scenario's numbers, as `deadheat_api::Argument` makes it.
+//! Generates the source of a call's argument from its type and the numbers recorded for the call, with the value that
+//! `deadheat_api::Argument` gives it.
 
 use crate::error::Error;
 use quote::ToTokens;
 use syn::{Expr, Item, Pat, Type};
 
 /// The maximum depth to which type aliases are followed, so that a cycle of aliases ends.
-const MAX_DEPTH: usize = 16;
+const MAX_TYPE_ALIAS_DEPTH: usize = 16;
 
 /// The annotated type of an operation's argument.
-pub(crate) fn type_of(code: &Expr) -> Option<&Type> {
+pub(crate) fn closure_argument_type(code: &Expr) -> Option<&Type> {
     let Expr::Closure(closure) = code else { return None };
     match closure.inputs.iter().nth(1)? {
         Pat::Type(typed) => Some(&typed.ty),
@@ -16,39 +17,44 @@ pub(crate) fn type_of(code: &Expr) -> Option<&Type> {
     }
 }
 
-pub(crate) struct Arguments<'a> {
+pub(crate) struct ArgumentWriter<'a> {
     /// The items in scope, for their type aliases.
     pub items: &'a [&'a Item],
     /// The name of the generated variable that counts live `Payload` values, if the test checks for leaks.
-    pub counter: Option<String>,
+    pub live_payload_counter: Option<String>,
 }
 
-impl Arguments<'_> {
+impl ArgumentWriter<'_> {
     /// Writes the expression for the argument of the closure `code`. Each scalar in the argument takes one of `numbers`.
-    pub fn write(&self, code: &Expr, numbers: &mut dyn Iterator<Item = u8>) -> Result<String, Error> {
+    pub fn argument_expression(&self, code: &Expr, numbers: &mut dyn Iterator<Item = u8>) -> Result<String, Error> {
         let reason = "the argument has no written type. Use a closure such as `|queue, item: u8| ..`";
-        self.value(
-            type_of(code).ok_or_else(|| Error::unsupported(code, reason))?,
+        self.expression_for_type(
+            closure_argument_type(code).ok_or_else(|| Error::unsupported_code(code, reason))?,
             numbers,
             0,
         )
     }
 
-    fn value(&self, of: &Type, numbers: &mut dyn Iterator<Item = u8>, depth: usize) -> Result<String, Error> {
+    fn expression_for_type(
+        &self,
+        of: &Type,
+        numbers: &mut dyn Iterator<Item = u8>,
+        depth: usize,
+    ) -> Result<String, Error> {
         let written = of.to_token_stream();
         let unknown = || {
             let reason =
                 format!("`{written}` is not a built-in argument. Take integers, and convert them in the closure");
-            Error::unsupported(of, reason)
+            Error::unsupported_code(of, reason)
         };
         let name = match of {
-            _ if depth > MAX_DEPTH => return Err(unknown()),
-            Type::Paren(inner) => return self.value(&inner.elem, numbers, depth + 1),
+            _ if depth > MAX_TYPE_ALIAS_DEPTH => return Err(unknown()),
+            Type::Paren(inner) => return self.expression_for_type(&inner.elem, numbers, depth + 1),
             Type::Tuple(tuple) => {
                 let values = tuple
                     .elems
                     .iter()
-                    .map(|element| self.value(element, numbers, depth + 1));
+                    .map(|element| self.expression_for_type(element, numbers, depth + 1));
                 return Ok(format!("({})", values.collect::<Result<Vec<_>, _>>()?.join(", ")));
             }
             Type::Path(path) => &path.path.segments.last().ok_or_else(unknown)?.ident,
@@ -56,7 +62,9 @@ impl Arguments<'_> {
         };
         for item in self.items.iter().rev() {
             match item {
-                Item::Type(alias) if alias.ident == *name => return self.value(&alias.ty, numbers, depth + 1),
+                Item::Type(alias) if alias.ident == *name => {
+                    return self.expression_for_type(&alias.ty, numbers, depth + 1);
+                }
                 Item::Struct(syn::ItemStruct { ident, .. }) | Item::Enum(syn::ItemEnum { ident, .. })
                     if ident == name =>
                 {
@@ -66,7 +74,7 @@ impl Arguments<'_> {
             }
         }
         let number = (numbers.next()).ok_or_else(|| Error::Mismatch("a call has too few arguments".into()))?;
-        Ok(match (&*name.to_string(), &self.counter) {
+        Ok(match (&*name.to_string(), &self.live_payload_counter) {
             ("i8", _) => (number as i8).to_string(),
             ("u8" | "u16" | "u32" | "u64" | "u128" | "usize" | "i16" | "i32" | "i64" | "i128" | "isize", _) => {
                 number.to_string()

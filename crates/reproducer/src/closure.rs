@@ -1,6 +1,6 @@
 //! Inlines the user's closures: their parameters become `let` statements in front of their bodies.
 
-use crate::chain::variable;
+use crate::chain::pattern_variable;
 use crate::error::Error;
 use crate::names;
 use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
@@ -8,30 +8,30 @@ use quote::ToTokens;
 use syn::{Expr, Pat, ReturnType, Type};
 
 /// The source code of one call, with the user's closure inlined.
-pub(crate) struct Inlined {
+pub(crate) struct InlinedCall {
     /// Statements and a final expression.
     statements: String,
     is_expression: bool,
     /// The closure's return type annotation `-> T`, or an empty string.
-    output: String,
+    return_annotation: String,
     /// The code has `return` or `?`, which must not leave the surrounding function.
     may_return: bool,
 }
 
-impl Inlined {
+impl InlinedCall {
     /// The code as a closure without parameters.
-    pub fn closure(&self) -> String {
-        if self.is_expression && self.output.is_empty() {
+    pub fn closure_source(&self) -> String {
+        if self.is_expression && self.return_annotation.is_empty() {
             format!("|| {}", self.statements)
         } else {
-            format!("|| {} {{ {} }}", self.output, self.statements)
+            format!("|| {} {{ {} }}", self.return_annotation, self.statements)
         }
     }
 
     /// The code as an expression.
-    pub fn expression(&self) -> String {
-        if self.may_return || !self.output.is_empty() {
-            format!("({})()", self.closure())
+    pub fn expression_source(&self) -> String {
+        if self.may_return || !self.return_annotation.is_empty() {
+            format!("({})()", self.closure_source())
         } else if self.is_expression {
             self.statements.clone()
         } else {
@@ -41,20 +41,20 @@ impl Inlined {
 }
 
 /// Generates the code that applies a closure or a function to the argument expressions in `values`.
-pub(crate) fn inline(code: &Expr, values: &[String]) -> Result<Inlined, Error> {
+pub(crate) fn inline_call(code: &Expr, values: &[String]) -> Result<InlinedCall, Error> {
     let closure = match code {
         Expr::Closure(closure) if closure.inputs.len() == values.len() && closure.asyncness.is_none() => closure,
         Expr::Path(function) => {
-            return Ok(Inlined {
+            return Ok(InlinedCall {
                 statements: format!("{}({})", function.to_token_stream(), values.join(", ")),
                 is_expression: true,
-                output: String::new(),
+                return_annotation: String::new(),
                 may_return: false,
             });
         }
         _ => {
             let reason = "this is neither a plain closure nor the name of a function. Write the closure in place";
-            return Err(Error::unsupported(code, reason));
+            return Err(Error::unsupported_code(code, reason));
         }
     };
     let mut statements = String::new();
@@ -79,11 +79,11 @@ pub(crate) fn inline(code: &Expr, values: &[String]) -> Result<Inlined, Error> {
         }
         body => statements += &body.to_token_stream().to_string(),
     }
-    Ok(Inlined {
-        may_return: statements.contains('?') || names::all(code).contains("return"),
+    Ok(InlinedCall {
+        may_return: statements.contains('?') || names::all_identifiers(code).contains("return"),
         statements,
         is_expression,
-        output: match &closure.output {
+        return_annotation: match &closure.output {
             ReturnType::Default => String::new(),
             output => output.to_token_stream().to_string(),
         },
@@ -91,9 +91,9 @@ pub(crate) fn inline(code: &Expr, values: &[String]) -> Result<Inlined, Error> {
 }
 
 /// The name of a closure's first parameter.
-pub(crate) fn receiver(code: &Expr) -> Option<&Ident> {
+pub(crate) fn first_parameter_name(code: &Expr) -> Option<&Ident> {
     match code {
-        Expr::Closure(closure) => variable(closure.inputs.first()?),
+        Expr::Closure(closure) => pattern_variable(closure.inputs.first()?),
         _ => None,
     }
 }
@@ -101,25 +101,32 @@ pub(crate) fn receiver(code: &Expr) -> Option<&Ident> {
 /// Removes a closure's first parameter and calls its methods on the variable `place` instead, so that each borrows only what it needs.
 ///
 /// None if the closure uses the parameter in another way, or could move or hide the variable.
-pub(crate) fn on_place(code: &Expr, place: &str) -> Option<Expr> {
-    let (Expr::Closure(closure), parameter) = (code, receiver(code)?) else {
+pub(crate) fn substitute_receiver(code: &Expr, place: &str) -> Option<Expr> {
+    let (Expr::Closure(closure), parameter) = (code, first_parameter_name(code)?) else {
         return None;
     };
-    let names = names::mentioned(code);
-    if names::all(&closure.body).contains("move") || parameter != place && names.contains(place) {
+    let names = names::referenced_names(code);
+    if names::all_identifiers(&closure.body).contains("move") || parameter != place && names.contains(place) {
         return None;
     }
     let mut closure = closure.clone();
     closure.inputs = closure.inputs.into_iter().skip(1).collect();
-    closure.body = syn::parse2(rename(closure.body.to_token_stream(), parameter, place)?).ok()?;
+    closure.body = syn::parse2(rename_method_receiver(
+        closure.body.to_token_stream(),
+        parameter,
+        place,
+    )?)
+    .ok()?;
     Some(Expr::Closure(closure))
 }
 
-fn rename(tokens: TokenStream, old: &Ident, new: &str) -> Option<TokenStream> {
+fn rename_method_receiver(tokens: TokenStream, old: &Ident, new: &str) -> Option<TokenStream> {
     let tokens = Vec::from_iter(tokens);
     let is_dot = |index: usize| matches!(tokens.get(index), Some(TokenTree::Punct(dot)) if dot.as_char() == '.');
     let renamed = tokens.iter().enumerate().map(|(index, token)| match token {
-        TokenTree::Group(group) => Some(Group::new(group.delimiter(), rename(group.stream(), old, new)?).into()),
+        TokenTree::Group(group) => {
+            Some(Group::new(group.delimiter(), rename_method_receiver(group.stream(), old, new)?).into())
+        }
         TokenTree::Ident(name) if name == old => {
             (is_dot(index + 1) && !is_dot(index.wrapping_sub(1))).then(|| Ident::new(new, Span::call_site()).into())
         }

@@ -27,7 +27,7 @@ pub enum Error {
         /// A description of the unsupported code, and of what to write instead.
         reason: String,
     },
-    /// The scenario does not belong to this test.
+    /// The finding's scenario (its recorded calls) does not match the operations of this test.
     #[error("the scenario does not fit the test: {0}. If the file has changed, run the test again")]
     Mismatch(String),
     /// A standalone test could not distinguish the finding from correct behaviour.
@@ -53,14 +53,14 @@ pub enum Error {
 }
 
 impl Error {
-    pub(crate) fn unsupported(place: &impl Spanned, reason: impl Into<String>) -> Error {
+    pub(crate) fn unsupported_code(place: &impl Spanned, reason: impl Into<String>) -> Error {
         Error::Unsupported {
             line: place.span().start().line,
             reason: reason.into(),
         }
     }
 
-    pub(crate) fn io(path: impl Into<PathBuf>) -> impl FnOnce(std::io::Error) -> Error {
+    pub(crate) fn io_at_path(path: impl Into<PathBuf>) -> impl FnOnce(std::io::Error) -> Error {
         |source| Error::Io {
             path: path.into(),
             source,

@@ -1,9 +1,9 @@
 //! Assembles and formats the file of a reproducer.
 
-use crate::body::{self, Body, COMMENT};
-use crate::chain::{Chain, Origin};
+use crate::body::{self, COMMENT_PLACEHOLDER_MACRO, ScenarioRunCode};
+use crate::chain::{BuilderChain, ReceiverOrigin};
 use crate::error::Error;
-use crate::names::{self, Names};
+use crate::names::{self, IdentifierSet};
 use crate::{items, layout, location, symptom};
 use deadheat_report::scenario::Scenario;
 
@@ -15,26 +15,27 @@ use deadheat_report::scenario::Scenario;
 /// # Errors
 /// If the test's operations are not listed in one chain, its closures need something that a separate file lacks, or the
 /// scenario belongs to another test.
-pub fn write(source: &str, line: u32, scenario: &Scenario) -> Result<String, Error> {
+pub fn generate_reproducer(source: &str, line: u32, scenario: &Scenario) -> Result<String, Error> {
     let file = syn::parse_file(source)?;
-    let test = location::find(&file, line)?;
-    let chain = Chain::read(&test)?;
-    symptom::check(&chain, scenario)?;
-    let mut taken = reserved(&chain, &test.scope);
-    let [function, harness, payload] = ["scenario", "harness", "payload"].map(|wish| names::fresh(&mut taken, wish));
-    let name = names::fresh(&mut taken, &format!("{}_reproducer", test.scope.function));
-    let body = body::write(&chain, &test.scope, scenario, taken)?;
+    let test = location::find_test_at_line(&file, line)?;
+    let chain = BuilderChain::parse(&test)?;
+    symptom::check_finding_is_detectable(&chain, scenario)?;
+    let mut taken = reserved_names(&chain, &test.scope);
+    let [function, harness, payload] =
+        ["scenario", "harness", "payload"].map(|wish| names::fresh_identifier(&mut taken, wish));
+    let name = names::fresh_identifier(&mut taken, &format!("{}_reproducer", test.scope.function));
+    let body = body::write_scenario_run_code(&chain, &test.scope, scenario, taken)?;
     for code in &body.inlined {
-        if let Some(local) = names::free(code).intersection(&test.scope.locals).next() {
+        if let Some(local) = names::free_variables(code).intersection(&test.scope.locals).next() {
             let reason = format!("it uses `{local}` of the enclosing function. Use a constant or a literal instead");
-            return Err(Error::unsupported(code, reason));
+            return Err(Error::unsupported_code(code, reason));
         }
     }
-    let (imports, items) = items::needed(&test.scope, &body.inlined)?;
+    let (imports, items) = items::needed_imports_and_items(&test.scope, &body.inlined)?;
     let mut sections = vec![
-        layout::pretty(&imports)?,
+        layout::format_with_prettyplease(&imports)?,
         format!("#[test]\nfn {name}() {{\n    {harness}::repeat({function});\n}}\n"),
-        scenario_function(&format!("fn {function}({}: &{harness}::Round)", body.round), &body)?,
+        scenario_function_source(&format!("fn {function}({}: &{harness}::Round)", body.round), &body)?,
     ];
     sections.extend(items.into_iter().map(|item| {
         prettyplease::unparse(&syn::File {
@@ -46,10 +47,10 @@ pub fn write(source: &str, line: u32, scenario: &Scenario) -> Result<String, Err
     }));
     sections.retain(|section| !section.is_empty());
     let code = sections.join("\n");
-    let mut text = head(scenario) + &code.replace("deadheat_api::Payload", &format!("{payload}::Payload"));
-    text += &harness_module(&harness, scenario, &body);
+    let mut text = file_header(scenario) + &code.replace("deadheat_api::Payload", &format!("{payload}::Payload"));
+    text += &harness_module_source(&harness, scenario, &body);
     if code.contains("deadheat_api::Payload") {
-        text += &module(
+        text += &wrap_in_module(
             "A value that checks how it is dropped.",
             &payload,
             include_str!("../templates/payload.rs"),
@@ -59,9 +60,9 @@ pub fn write(source: &str, line: u32, scenario: &Scenario) -> Result<String, Err
 }
 
 /// The names that the user's code refers to, which new variables must not hide.
-fn reserved(chain: &Chain, scope: &location::Scope) -> Names {
+fn reserved_names(chain: &BuilderChain, scope: &location::LexicalScope) -> IdentifierSet {
     let makers = chain.kinds.iter().filter_map(|kind| match kind.origin {
-        Origin::Derived(_, make) => Some(make),
+        ReceiverOrigin::Derived(_, make) => Some(make),
         _ => None,
     });
     let named = chain
@@ -75,27 +76,27 @@ fn reserved(chain: &Chain, scope: &location::Scope) -> Names {
         .filter_map(|operation| operation.code)
         .chain(makers)
         .chain(named);
-    let mut names: Names = code.flat_map(names::free).collect();
+    let mut names: IdentifierSet = code.flat_map(names::free_variables).collect();
     names.extend(
         scope
             .items
             .iter()
-            .filter_map(|item| items::name(item))
+            .filter_map(|item| items::item_name(item))
             .filter(|name| *name != scope.function),
     );
     let imports = scope.items.iter().filter(|item| matches!(item, syn::Item::Use(_)));
-    names.extend(imports.flat_map(names::all));
+    names.extend(imports.flat_map(names::all_identifiers));
     names.insert("drop".into());
     names
 }
 
-fn head(scenario: &Scenario) -> String {
+fn file_header(scenario: &Scenario) -> String {
     let text = format!(
         "This test repeats the following calls for up to ten seconds. `|` separates threads, and calls in\n\
          brackets run before or after them.\n\n    {}\n\n{}\n\
          The failure depends on timing, so a pass does not show that the bug is absent.",
         scenario.text,
-        symptom::description(scenario)
+        symptom::failure_condition_text(scenario)
     );
     let lines = String::from_iter(
         text.lines()
@@ -106,11 +107,11 @@ fn head(scenario: &Scenario) -> String {
              #![allow(dropping_copy_types, dropping_references)]\n\n"
 }
 
-fn scenario_function(signature: &str, body: &Body) -> Result<String, Error> {
+fn scenario_function_source(signature: &str, body: &ScenarioRunCode) -> Result<String, Error> {
     let mut text =
         String::from("/// One round. The comment above a call gives its outcome in the failing execution.\n");
-    for line in layout::pretty(&format!("{signature} {{ {} }}", body.code))?.lines() {
-        let comment = line.split_once(COMMENT).and_then(|(indent, rest)| {
+    for line in layout::format_with_prettyplease(&format!("{signature} {{ {} }}", body.code))?.lines() {
+        let comment = line.split_once(COMMENT_PLACEHOLDER_MACRO).and_then(|(indent, rest)| {
             let number: usize = rest.trim_matches(['(', ')', ';']).parse().ok()?;
             Some((indent, body.comments.get(number)?))
         });
@@ -121,28 +122,28 @@ fn scenario_function(signature: &str, body: &Body) -> Result<String, Error> {
         }
         text.push('\n');
     }
-    Ok(layout::rustfmt(&text).unwrap_or(text))
+    Ok(layout::format_with_rustfmt(&text).unwrap_or(text))
 }
 
-fn harness_module(name: &str, scenario: &Scenario, body: &Body) -> String {
-    let constants = symptom::constants(scenario);
+fn harness_module_source(name: &str, scenario: &Scenario, body: &ScenarioRunCode) -> String {
+    let constants = symptom::harness_constants_source(scenario);
     let sections = [
         (true, &*constants),
         (true, include_str!("../templates/rounds.rs")),
-        (body.keeps, include_str!("../templates/keep.rs")),
+        (body.needs_keep_support, include_str!("../templates/keep.rs")),
         (body.has_futures, include_str!("../templates/futures.rs")),
         (body.awaits_guards, include_str!("../templates/future_guards.rs")),
         (scenario.restarted.is_some(), include_str!("../templates/restart.rs")),
     ];
     let sections = Vec::from_iter(sections.iter().filter(|(is_used, _)| *is_used).map(|(_, text)| *text));
-    module(
+    wrap_in_module(
         "Repeats the scenario with random delays, and judges each round.",
         name,
         &sections.join("\n"),
     )
 }
 
-fn module(comment: &str, name: &str, content: &str) -> String {
+fn wrap_in_module(comment: &str, name: &str, content: &str) -> String {
     let content = String::from_iter(
         content
             .lines()

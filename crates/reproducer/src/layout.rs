@@ -5,12 +5,12 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 /// Formats Rust items with `prettyplease`, which drops all comments except doc comments.
-pub(crate) fn pretty(code: &str) -> Result<String, Error> {
+pub(crate) fn format_with_prettyplease(code: &str) -> Result<String, Error> {
     Ok(prettyplease::unparse(&syn::parse_file(code)?))
 }
 
 /// Formats items with `rustfmt`. None if it is not installed or fails.
-pub(crate) fn rustfmt(code: &str) -> Option<String> {
+pub(crate) fn format_with_rustfmt(code: &str) -> Option<String> {
     let mut child = Command::new("rustfmt")
         .arg("--edition=2021")
         .stdin(Stdio::piped())

@@ -1,37 +1,37 @@
 //! Finds the builder chain of a generated test, and what is in scope there.
 
 use crate::error::Error;
-use crate::names::{Bound, Names};
+use crate::names::{IdentifierSet, PatternBindingCollector};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{Expr, ExprCall, ExprMethodCall, Item, Stmt};
 
 /// The builder chain of a generated test in its parsed source file, with the surrounding scope.
 #[derive(Clone)]
-pub(crate) struct Location<'a> {
+pub(crate) struct LocatedTest<'a> {
     /// The call of `Test::new` or `Test::pair`.
     pub root: &'a ExprCall,
     pub is_pair: bool,
     /// The method calls that are chained onto the `Test::new` or `Test::pair` call, in order.
     pub methods: Vec<&'a ExprMethodCall>,
-    pub scope: Scope<'a>,
+    pub scope: LexicalScope<'a>,
 }
 
 /// What is in scope at an expression.
 #[derive(Clone, Default)]
-pub(crate) struct Scope<'a> {
+pub(crate) struct LexicalScope<'a> {
     /// The name of the enclosing function.
     pub function: String,
     /// The items of the file and of each enclosing module and block, outermost first.
     pub items: Vec<&'a Item>,
     /// The number of inline modules that enclose the expression.
-    pub depth: usize,
+    pub module_depth: usize,
     /// The variables and generic parameters of the enclosing function.
-    pub locals: Names,
+    pub locals: IdentifierSet,
 }
 
 /// Splits `root.a().b()` into its root and its methods.
-pub(crate) fn unchain(mut expression: &Expr) -> (&Expr, Vec<&ExprMethodCall>) {
+pub(crate) fn split_method_chain(mut expression: &Expr) -> (&Expr, Vec<&ExprMethodCall>) {
     let mut methods = Vec::new();
     loop {
         expression = match expression {
@@ -50,12 +50,12 @@ pub(crate) fn unchain(mut expression: &Expr) -> (&Expr, Vec<&ExprMethodCall>) {
 }
 
 /// Finds the test whose constructor is called in this line.
-pub(crate) fn find(file: &syn::File, line: u32) -> Result<Location<'_>, Error> {
-    let mut finder = Finder {
+pub(crate) fn find_test_at_line(file: &syn::File, line: u32) -> Result<LocatedTest<'_>, Error> {
+    let mut finder = GeneratedTestFinder {
         line: line as usize,
-        scope: Scope {
+        scope: LexicalScope {
             items: file.items.iter().collect(),
-            ..Scope::default()
+            ..LexicalScope::default()
         },
         found: Vec::new(),
     };
@@ -63,22 +63,22 @@ pub(crate) fn find(file: &syn::File, line: u32) -> Result<Location<'_>, Error> {
     match &finder.found[..] {
         [] => Err(Error::NoTest(line)),
         [only] => Ok(only.clone()),
-        [_, second, ..] => Err(Error::unsupported(
+        [_, second, ..] => Err(Error::unsupported_code(
             second.root,
             "it has several tests. Give each a line of its own",
         )),
     }
 }
 
-struct Finder<'a> {
+struct GeneratedTestFinder<'a> {
     line: usize,
-    scope: Scope<'a>,
-    found: Vec<Location<'a>>,
+    scope: LexicalScope<'a>,
+    found: Vec<LocatedTest<'a>>,
 }
 
-impl<'a> Finder<'a> {
-    fn test(&self, expression: &'a Expr) -> Option<Location<'a>> {
-        let (Expr::Call(root), methods) = unchain(expression) else {
+impl<'a> GeneratedTestFinder<'a> {
+    fn match_test_chain(&self, expression: &'a Expr) -> Option<LocatedTest<'a>> {
+        let (Expr::Call(root), methods) = split_method_chain(expression) else {
             return None;
         };
         let Expr::Path(function) = &*root.func else {
@@ -87,7 +87,7 @@ impl<'a> Finder<'a> {
         let mut segments = function.path.segments.iter().rev();
         let (constructor, owner) = (&segments.next()?.ident, &segments.next()?.ident);
         let is_here = (function.span().start().line..=function.span().end().line).contains(&self.line);
-        (is_here && owner == "Test" && (constructor == "new" || constructor == "pair")).then(|| Location {
+        (is_here && owner == "Test" && (constructor == "new" || constructor == "pair")).then(|| LocatedTest {
             root,
             is_pair: constructor == "pair",
             methods,
@@ -95,17 +95,17 @@ impl<'a> Finder<'a> {
         })
     }
 
-    fn nested(&mut self, visit: impl FnOnce(&mut Self)) {
+    fn with_nested_scope(&mut self, visit: impl FnOnce(&mut Self)) {
         let outer = self.scope.clone();
         visit(self);
         self.scope = outer;
     }
 }
 
-impl<'a> Visit<'a> for Finder<'a> {
+impl<'a> Visit<'a> for GeneratedTestFinder<'a> {
     fn visit_item_mod(&mut self, module: &'a syn::ItemMod) {
-        self.nested(|finder| {
-            finder.scope.depth += 1;
+        self.with_nested_scope(|finder| {
+            finder.scope.module_depth += 1;
             finder
                 .scope
                 .items
@@ -131,7 +131,7 @@ impl<'a> Visit<'a> for Finder<'a> {
     }
 
     fn visit_block(&mut self, block: &'a syn::Block) {
-        self.nested(|finder| {
+        self.with_nested_scope(|finder| {
             finder
                 .scope
                 .items
@@ -144,17 +144,17 @@ impl<'a> Visit<'a> for Finder<'a> {
     }
 
     fn visit_expr_closure(&mut self, closure: &'a syn::ExprClosure) {
-        self.nested(|finder| visit::visit_expr_closure(finder, closure));
+        self.with_nested_scope(|finder| visit::visit_expr_closure(finder, closure));
     }
 
     fn visit_pat(&mut self, pattern: &'a syn::Pat) {
-        let mut bound = Bound::default();
+        let mut bound = PatternBindingCollector::default();
         bound.visit_pat(pattern);
         self.scope.locals.extend(bound.0);
     }
 
     fn visit_expr(&mut self, expression: &'a Expr) {
-        match self.test(expression) {
+        match self.match_test_chain(expression) {
             Some(test) => self.found.push(test),
             None => visit::visit_expr(self, expression),
         }

@@ -1,11 +1,12 @@
-//! Decides how a native execution of the scenario reveals a finding, and writes the constants that the harness checks each one against.
+//! Decides how a native execution of a finding's calls reveals the bug, and writes the constants that the reproducer checks each execution
+//! against.
 
-use crate::chain::Chain;
+use crate::chain::BuilderChain;
 use crate::error::Error;
 use deadheat_report::scenario::{Outcome, Scenario, Violation};
 
 /// Describes when the reproducer fails, for the comment at the top of its file.
-pub(crate) fn description(scenario: &Scenario) -> &'static str {
+pub(crate) fn failure_condition_text(scenario: &Scenario) -> &'static str {
     let has_panic = (scenario.calls.iter()).any(|call| matches!(call.outcome, Outcome::Panicked(_)));
     match scenario.violation {
         Some(Violation::NotLinearizable) => {
@@ -29,8 +30,8 @@ pub(crate) fn description(scenario: &Scenario) -> &'static str {
     }
 }
 
-/// An outcome as the harness prints it.
-pub(crate) fn outcome(outcome: &Outcome) -> &str {
+/// The outcome of a call as the reproducer's harness prints it, such as its result or `(panics)`.
+pub(crate) fn outcome_text(outcome: &Outcome) -> &str {
     match outcome {
         Outcome::NotCalled => "(not reached)",
         Outcome::Pending => "(has not returned)",
@@ -39,7 +40,7 @@ pub(crate) fn outcome(outcome: &Outcome) -> &str {
     }
 }
 
-fn compares_outcomes(scenario: &Scenario) -> bool {
+fn is_violation_shown_by_call_results(scenario: &Scenario) -> bool {
     matches!(
         scenario.violation,
         Some(Violation::NotLinearizable | Violation::Blocked)
@@ -47,7 +48,7 @@ fn compares_outcomes(scenario: &Scenario) -> bool {
 }
 
 /// Returns an error if a correct data structure could give the finding's outcomes too, or if the scenario refers to a missing call.
-pub(crate) fn check(chain: &Chain, scenario: &Scenario) -> Result<(), Error> {
+pub(crate) fn check_finding_is_detectable(chain: &BuilderChain, scenario: &Scenario) -> Result<(), Error> {
     let calls = &scenario.calls;
     let is_pending = |index: usize| calls.get(index).is_some_and(|call| call.outcome == Outcome::Pending);
     if scenario.order.iter().any(|&(a, b)| a.max(b) >= calls.len()) || !scenario.restarted.is_none_or(is_pending) {
@@ -58,13 +59,13 @@ pub(crate) fn check(chain: &Chain, scenario: &Scenario) -> Result<(), Error> {
             .iter()
             .zip(serial)
             .all(|(call, serial)| match (&call.outcome, serial) {
-                (Outcome::Returned(own), Outcome::Returned(other)) if own != other => {
-                    (call.call.split_once('(')).is_some_and(|(name, _)| chain.ignored.iter().any(|own| own == name))
-                }
+                (Outcome::Returned(own), Outcome::Returned(other)) if own != other => (call.call.split_once('('))
+                    .is_some_and(|(name, _)| chain.ignored_results.iter().any(|own| own == name)),
                 (own, other) => own == other,
             })
     };
-    let rests_on_outcomes = compares_outcomes(scenario) && scenario.order.is_empty() && scenario.restarted.is_none();
+    let rests_on_outcomes =
+        is_violation_shown_by_call_results(scenario) && scenario.order.is_empty() && scenario.restarted.is_none();
     if rests_on_outcomes && scenario.allowed.iter().any(is_like) {
         let reason =
             "a serial run has the same results, apart from ignored ones, and the finding names no order of calls";
@@ -74,7 +75,7 @@ pub(crate) fn check(chain: &Chain, scenario: &Scenario) -> Result<(), Error> {
 }
 
 /// Generates the source of the constants that the harness code in `templates` refers to.
-pub(crate) fn constants(scenario: &Scenario) -> String {
+pub(crate) fn harness_constants_source(scenario: &Scenario) -> String {
     let (mut names, mut wrong) = (String::new(), String::new());
     for (index, call) in scenario.calls.iter().enumerate() {
         let part = match call.part {
@@ -83,9 +84,9 @@ pub(crate) fn constants(scenario: &Scenario) -> String {
             part => format!("thread {part}"),
         };
         names += &format!("    {:?},\n", format!("{part}: {}", call.call));
-        wrong += &format!("    {:?}, // {index}: {}\n", outcome(&call.outcome), call.call);
+        wrong += &format!("    {:?}, // {index}: {}\n", outcome_text(&call.outcome), call.call);
     }
-    let wrong = if compares_outcomes(scenario) {
+    let wrong = if is_violation_shown_by_call_results(scenario) {
         format!("Some([\n{wrong}])")
     } else {
         "None".into()

@@ -1,7 +1,9 @@
 //! Writes reproducers for the structures in `fixtures/generated.rs`, and runs them. Their results do not depend on timing.
 
 use deadheat_report::scenario::{Outcome, Scenario};
-use deadheat_reproducer::{Error, Run, Trial, try_natively, write};
+use deadheat_reproducer::{
+    Error, ReproducerResults, ReproducerRunOutcome, build_and_run_reproducer, generate_reproducer,
+};
 use serde_json::json;
 use std::fs;
 use std::process::Command;
@@ -30,7 +32,7 @@ fn scenario(constructor: &str, parts: &[&str], violation: Option<&str>) -> Scena
 
 fn reproducer(test: &str, scenario: &Scenario) -> String {
     let function = SOURCE.lines().position(|line| line == format!("fn {test}() {{"));
-    let text = write(SOURCE, function.unwrap() as u32 + 2, scenario).unwrap();
+    let text = generate_reproducer(SOURCE, function.unwrap() as u32 + 2, scenario).unwrap();
     assert!(!text.contains("deadheat") && !text.contains("unsafe"), "{text}");
     text
 }
@@ -179,7 +181,7 @@ fn a_chain_that_cannot_be_followed_is_an_error() {
         (r#"Test::new(f).op("b", |s| s.b()).run()"#, "no operation `a`"),
         ("let", "cannot be parsed"),
     ] {
-        let error = write(&format!("fn test() {{ {code}; }}"), 1, &finding).unwrap_err();
+        let error = generate_reproducer(&format!("fn test() {{ {code}; }}"), 1, &finding).unwrap_err();
         assert!(error.to_string().contains(expected), "{code}: {error}");
     }
 }
@@ -189,8 +191,8 @@ fn results_that_a_serial_run_has_are_refused() {
     let mut finding = scenario("", &["", "a() -> 1", "", ""], WRONG);
     finding.allowed = vec![vec![Outcome::Returned("2".into())]];
     let source = |rule| format!(r#"fn test() {{ Test::new(f).op("a", |s| s.a()){rule}.run(); }}"#);
-    assert!(write(&source(""), 1, &finding).is_ok());
-    let ignored = write(&source(".ignore_results()"), 1, &finding);
+    assert!(generate_reproducer(&source(""), 1, &finding).is_ok());
+    let ignored = generate_reproducer(&source(".ignore_results()"), 1, &finding);
     assert!(matches!(ignored, Err(Error::Indistinct(_))));
 }
 
@@ -213,28 +215,28 @@ fn a_trial_has_the_dependencies_of_the_package_and_leaves_its_tree_alone() {
     let renamed = "[dev-dependencies]\nrenamed = { package = 'numbers', path = '../numbers', features = ['one'] }";
     let app = package("app", renamed, "pub fn new() -> u8 { 1 }");
     let source = r#"fn test() { Test::new(app::new).op("add", |n| n + renamed::ONE).run(); }"#;
-    let text = write(source, 1, &scenario("", &["", "add() -> 2", "add() -> 2", ""], WRONG)).unwrap();
-    let trial = try_natively(&app.join("Cargo.toml"), &text, true).unwrap();
-    assert_eq!(trial.failures(), 5);
+    let text = generate_reproducer(source, 1, &scenario("", &["", "add() -> 2", "add() -> 2", ""], WRONG)).unwrap();
+    let trial = build_and_run_reproducer(&app.join("Cargo.toml"), &text, true).unwrap();
+    assert_eq!(trial.failure_count(), 5);
     assert!(fs::read_dir(&app).unwrap().all(|entry| {
         let name = entry.unwrap().file_name();
         name == "Cargo.toml" || name == "src" || name == "target"
     }));
-    let broken = try_natively(&app.join("Cargo.toml"), &text.replace("ONE", "TWO"), true);
+    let broken = build_and_run_reproducer(&app.join("Cargo.toml"), &text.replace("ONE", "TWO"), true);
     assert!(matches!(broken, Err(Error::Compile(message)) if message.contains("TWO")));
 }
 
 #[test]
 fn a_trial_is_reported_in_sentences() {
     let runs = vec![
-        Run::Failed(3),
-        Run::Failed(80),
-        Run::Crashed,
-        Run::Passed(900),
-        Run::Stopped,
+        ReproducerRunOutcome::Failed(3),
+        ReproducerRunOutcome::Failed(80),
+        ReproducerRunOutcome::Crashed,
+        ReproducerRunOutcome::Passed(900),
+        ReproducerRunOutcome::Stopped,
     ];
     assert_eq!(
-        Trial { runs }.to_string(),
+        ReproducerResults { runs }.to_string(),
         "The reproducer failed in 3 of 5 native runs, after 3 to 80 rounds. The process crashed in 1 run. \
          It passed 1 run with 900 rounds in all. The time limit stopped 1 run."
     );

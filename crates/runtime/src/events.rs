@@ -17,7 +17,7 @@ pub mod types {
 }
 use types::*;
 
-/// Where the process came to its end.
+/// The thread, call stack and faulting address at which the process ended.
 pub struct Place {
     /// The thread in which the process ended, and its call stack.
     pub at: (ThreadId, Vec<u64>),
@@ -77,8 +77,8 @@ macro_rules! interface {
 interface! {
     /// The thread is about to create another.
     fn before_thread(t: &Thread);
-    /// The thread is about to read the part of the plan that a generated test depends on.
-    fn before_request(t: &Thread);
+    /// The thread is about to read the part of the run's plan that tells a generated test what to do.
+    fn before_test_reads_plan(t: &Thread);
     /// The running thread is about to create a process.
     fn before_process();
     /// A new thread holds the scheduler token for the first time.
@@ -102,16 +102,17 @@ interface! {
     fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot = Spot::default();
     /// The thread is about to release a lock.
     fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode);
-    /// Returns the thread that runs next in a scripted run, or `None` to let the scheduling policy decide.
+    /// Returns the thread that runs next if the run follows a script of the exhaustive search, or `None` to let the scheduling policy
+    /// decide.
     fn pick(question: &Question<'_>) -> Option<ThreadId> = None;
     /// The policy has paused two threads at conflicting accesses.
     fn threads_met(met: &Met, step: u64);
 
-    /// The lock operations that the thread has made without a scheduling decision must be reported to the scheduler now.
-    fn settle_locks(t: &Thread);
-    /// The running thread's batch of repeated atomic operations must be reported to the scheduler now.
-    fn settle_loads();
-    /// Returns the up-to-date operation of a thread that is paused at its part of a predicted lock cycle.
+    /// Asks the observer to report to the scheduler, now, the lock operations that the thread has made without a scheduling decision.
+    fn flush_lock_journal(t: &Thread);
+    /// Asks the observer to report to the scheduler, now, the running thread's pending batch of repeated atomic operations.
+    fn flush_batched_atomics();
+    /// Returns the up-to-date operation of a thread that is paused at one of the lock acquisitions of a predicted deadlock cycle.
     fn cycle_part(t: &Thread, part: CyclePart) -> Operation = Operation::Part(part);
     /// The address of the lock that the thread has acquired last, if that is an atomic variable.
     fn innermost_lock_word(t: &Thread) -> Option<u64> = None;

@@ -1,6 +1,6 @@
 //! Rewrites the code of prebuilt shared libraries, so that the runtime sees how they synchronise.
 //!
-//! An instruction of interest gets a [`Hook`]. A jump replaces it, with some of its neighbours if it is shorter than the jump. The stub at
+//! An instruction of interest gets a [`InstructionHook`]. A jump replaces it, with some of its neighbours if it is shorter than the jump. The stub at
 //! the jump's target calls the runtime and then executes those instructions. Code that cannot be rewritten stays uninstrumented.
 
 pub mod cache;
@@ -8,8 +8,8 @@ mod instruction;
 mod stubs;
 mod windows;
 
-pub use instruction::{Hook, HookKind};
-pub use stubs::HOOK_OFFSET;
+pub use instruction::{HookKind, InstructionHook};
+pub use stubs::HOOK_OFFSET_FROM_RETURN;
 
 use crate::base::held::Held;
 use crate::base::images::Image;
@@ -19,10 +19,10 @@ use crate::memory::unwind;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
-use windows::{Survey, Window};
+use windows::{HookedFunctionsAndJumpTargets, InstructionPatchWindow};
 
 /// A prebuilt shared library whose code the runtime has patched with hooks.
-pub struct Library {
+pub struct PatchedLibrary {
     /// The library's path, as the dynamic loader reports it.
     pub name: String,
     /// The addresses from the start of the library's first executable segment to the end of its last.
@@ -36,12 +36,12 @@ pub struct Library {
 }
 
 /// The rewritten libraries, sorted by address.
-static LIBRARIES: Held<Vec<Library>> = Held::new(Vec::new());
+static PATCHED_LIBRARIES: Held<Vec<PatchedLibrary>> = Held::new(Vec::new());
 
 /// Applies a function to the rewritten library that has this code address.
 #[inline]
-pub fn with_library<R>(address: u64, work: impl FnOnce(&mut Library) -> R) -> Option<R> {
-    let libraries = &mut *LIBRARIES.borrow_mut();
+pub fn with_library<R>(address: u64, work: impl FnOnce(&mut PatchedLibrary) -> R) -> Option<R> {
+    let libraries = &mut *PATCHED_LIBRARIES.borrow_mut();
     let at = libraries.partition_point(|library| library.code.end <= address);
     libraries
         .get_mut(at)
@@ -49,29 +49,29 @@ pub fn with_library<R>(address: u64, work: impl FnOnce(&mut Library) -> R) -> Op
         .map(work)
 }
 
-/// Whether any library was rewritten.
+/// Whether the runtime has patched hooks into any prebuilt library.
 #[inline]
-pub fn exist() -> bool {
-    !LIBRARIES.borrow().is_empty()
+pub fn is_any_library_patched() -> bool {
+    !PATCHED_LIBRARIES.borrow().is_empty()
 }
 
-/// Whether this code address is in a rewritten library.
+/// Whether this code address is in a prebuilt library that the runtime has patched with hooks.
 #[inline]
 pub fn contains(address: u64) -> bool {
     with_library(address, |_| ()).is_some()
 }
 
-fn is_rewritten(image: &Image) -> bool {
+fn is_already_patched(image: &Image) -> bool {
     image.code.first().is_some_and(|code| contains(code.start))
 }
 
 /// The paths of the libraries that may synchronise without the runtime noticing.
 pub fn opaque(images: &[Image]) -> Vec<String> {
-    let mut opaque = system_libraries::opaque(images);
+    let mut opaque = system_libraries::libraries_with_hidden_sync(images);
     let modelled = || {
         images
             .iter()
-            .filter(|image| system_libraries::is_libcxx(image) && is_rewritten(image))
+            .filter(|image| system_libraries::is_libcxx(image) && is_already_patched(image))
     };
     opaque.retain(|name| modelled().all(|image| image.name != *name));
     opaque
@@ -79,7 +79,7 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
 
 /// The paths among `opaque` (libraries that may synchronise unnoticed) that were not rewritten, so no hook reports entries into them.
 pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
-    let is_silent = |image: &&Image| opaque.contains(&image.name) && !is_rewritten(image);
+    let is_silent = |image: &&Image| opaque.contains(&image.name) && !is_already_patched(image);
     images
         .iter()
         .filter(is_silent)
@@ -87,15 +87,15 @@ pub fn not_rewritten(images: &[Image], opaque: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// Whether this loaded file may still need [`rewrite`].
-pub fn is_due(image: &Image) -> bool {
-    !image.code.is_empty() && !is_rewritten(image) && system_libraries::is_prebuilt(image)
+/// Whether this loaded file is a prebuilt library that [`patch_libraries`] has not patched with hooks yet.
+pub fn needs_patching(image: &Image) -> bool {
+    !image.code.is_empty() && !is_already_patched(image) && system_libraries::is_unmodelled_library(image)
 }
 
 /// Patches hooks into those of the loaded files that need them. Their stubs call `entry`. `opened` is the load bias of a file that `dlopen`
 /// has just returned; the program may call any function of that file without importing it.
-pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
-    let new = Vec::from_iter(images.iter().filter(|image| is_due(image)));
+pub fn patch_libraries(images: &[Image], opened: Option<u64>, entry: u64) {
+    let new = Vec::from_iter(images.iter().filter(|image| needs_patching(image)));
     if new.is_empty() {
         return;
     }
@@ -106,20 +106,21 @@ pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
             .map(|name| name.as_bytes()),
     );
     imports.sort_unstable();
-    let (files, mut plans) = (LoadedFile::all(), Vec::new());
+    let (files, mut plans) = (LoadedFile::list_all(), Vec::new());
     for image in new {
         let code = image.code[0].start..image.code[image.code.len() - 1].end;
-        let Some(file) = files.iter().find(|file| file.contains(code.start)) else {
+        let Some(file) = files.iter().find(|file| file.contains_address(code.start)) else {
             continue;
         };
         // The C library calls an allocator while it holds locks of its own, so no thread may be paused there.
-        if file.definitions().any(|(name, _)| name == b"malloc") {
+        if file.defined_symbols().any(|(name, _)| name == b"malloc") {
             continue;
         }
         let is_called = |name: &[u8]| opened == Some(image.bias) || imports.binary_search(&name).is_ok();
-        let mut called = addresses(file.definitions().filter(|(name, _)| is_called(name)));
+        let mut called = sorted_symbol_addresses(file.defined_symbols().filter(|(name, _)| is_called(name)));
         called.retain(|address| code.contains(address) && !system_libraries::is_language_runtime(image));
-        let mut windows = cache::windows(file.build_id(), &code, || all_windows(file, &code));
+        let mut windows =
+            cache::load_or_compute_patch_windows(file.build_id(), &code, || find_all_patch_windows(file, &code));
         let has_hook = |address: &u64| {
             windows
                 .binary_search_by_key(address, |window| window.code.start)
@@ -130,20 +131,21 @@ pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
             continue;
         }
         windows.retain_mut(|window| {
-            let was_entry = window.is_entry;
-            window.is_entry &= called.binary_search(&window.code.start).is_ok();
-            was_entry == window.is_entry || window.steps().any(|(_, hooks)| hooks[1].is_some())
+            let was_entry = window.is_function_entry;
+            window.is_function_entry &= called.binary_search(&window.code.start).is_ok();
+            was_entry == window.is_function_entry
+                || window.instructions_with_hooks().any(|(_, hooks)| hooks[1].is_some())
         });
         plans.push(windows);
         work::count_rare(|rare| &mut rare.libraries);
-        let libraries = &mut *LIBRARIES.borrow_mut();
+        let libraries = &mut *PATCHED_LIBRARIES.borrow_mut();
         let (name, at) = (
             image.name.clone(),
             libraries.partition_point(|known| known.code.start < code.start),
         );
         libraries.insert(
             at,
-            Library {
+            PatchedLibrary {
                 name,
                 code,
                 was_entered: false,
@@ -156,48 +158,54 @@ pub fn rewrite(images: &[Image], opened: Option<u64>, entry: u64) {
         work::count_rare(|rare| &mut rare.opened_libraries);
     }
     plans.retain(|windows| !windows.is_empty());
-    install(&plans, entry);
+    install_stubs_and_jumps(&plans, entry);
 }
 
 /// The addresses of these symbols, ascending.
-fn addresses<'a>(symbols: impl Iterator<Item = (&'a [u8], u64)>) -> Vec<u64> {
+fn sorted_symbol_addresses<'a>(symbols: impl Iterator<Item = (&'a [u8], u64)>) -> Vec<u64> {
     let mut addresses = Vec::from_iter(symbols.map(|(_, address)| address));
     addresses.sort_unstable();
     addresses
 }
 
-/// All instruction windows of a library that may need patching, whichever program uses it, in ascending order.
-fn all_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<Window> {
-    let (mut functions, entries) = (unwind::functions_beside(code.start), addresses(file.definitions()));
-    windows::add_padding(&mut functions);
-    let survey = Survey::of(&functions);
+/// All instruction windows (runs of instructions that a jump to a stub replaces) of a library that may need patching, whichever program
+/// uses it, in ascending order.
+fn find_all_patch_windows(file: &LoadedFile, code: &Range<u64>) -> Vec<InstructionPatchWindow> {
+    let (mut functions, entries) = (
+        unwind::functions_beside(code.start),
+        sorted_symbol_addresses(file.defined_symbols()),
+    );
+    windows::extend_over_padding(&mut functions);
+    let survey = HookedFunctionsAndJumpTargets::scan_functions(&functions);
     let of_function = |function: &Range<u64>| {
         let is_entry = entries.binary_search(&function.start).is_ok();
-        (is_entry || survey.has_hooks(function)).then(|| windows::of(function, is_entry, &survey, file))
+        (is_entry || survey.function_needs_hooks(function))
+            .then(|| windows::choose_patch_windows(function, is_entry, &survey, file))
     };
     functions.iter().filter_map(of_function).flatten().collect()
 }
 
-/// Patches the libraries: writes a stub for each instruction window, and then replaces the windows by jumps to the stubs.
-fn install(plans: &[Vec<Window>], entry: u64) {
+/// Patches the libraries: writes a stub for each window (a run of instructions to be hooked), and then replaces the windows by jumps to the
+/// stubs.
+fn install_stubs_and_jumps(plans: &[Vec<InstructionPatchWindow>], entry: u64) {
     let all = || plans.iter().flatten();
     let (Some(low), Some(high)) = (all().map(|w| w.code.start).min(), all().map(|w| w.code.end).max()) else {
         return;
     };
-    let size = all().map(stubs::max_size).sum::<u64>() + size_of::<u64>() as u64;
+    let size = all().map(stubs::max_stub_bytes).sum::<u64>() + size_of::<u64>() as u64;
     let Some(mut pages) = near::Pages::reserve(low, high, size) else {
         // The libraries lie too far apart to share their stubs' pages.
         return plans
             .chunks(1)
             .filter(|_| plans.len() > 1)
-            .for_each(|plan| install(plan, entry));
+            .for_each(|plan| install_stubs_and_jumps(plan, entry));
     };
     let Some(entry) = pages.put(&entry.to_le_bytes()) else {
         return;
     };
-    let mut jump = |window: &Window| {
-        let stub = pages.put(&stubs::stub(window, pages.next(), entry)?)?;
-        Some((window.code.start, stubs::jump(window, stub)?))
+    let mut jump = |window: &InstructionPatchWindow| {
+        let stub = pages.put(&stubs::generate_stub(window, pages.next(), entry)?)?;
+        Some((window.code.start, stubs::encode_jump_to_stub(window, stub)?))
     };
     let jumps = Vec::from_iter(
         plans

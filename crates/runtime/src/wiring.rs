@@ -1,4 +1,4 @@
-//! Connects the scheduler's events to the observers.
+//! Forwards the scheduler's events, such as a thread's start or a lock acquisition, to the runtime's detectors and recorders.
 
 use crate::detect::{clocks, dead_frame, hazards, journal, kernel_edges, lock_order, observe, repeated_loads};
 use crate::detect::{contention, stuck_threads, successions};
@@ -9,17 +9,17 @@ use crate::process::{finish, self_check, start_up};
 use crate::site::hot;
 use crate::systematic;
 
-struct Runtime;
+struct SchedulerEventForwarder;
 
-events::wire!(Runtime);
+events::wire!(SchedulerEventForwarder);
 
-impl Observer for Runtime {
+impl Observer for SchedulerEventForwarder {
     fn before_thread(t: &Thread) {
         start_up::before_thread(t);
     }
 
-    fn before_request(t: &Thread) {
-        start_up::before_request(t);
+    fn before_test_reads_plan(t: &Thread) {
+        start_up::checkpoint_before_generated_test(t);
     }
 
     fn before_process() {
@@ -40,7 +40,7 @@ impl Observer for Runtime {
         observe::thread_ended(t.id);
         event_trace::ends(t, step);
         successions::ends(t);
-        systematic::ends(t);
+        systematic::log_thread_end(t);
     }
 
     fn thread_vanished(t: &Thread) {
@@ -51,30 +51,30 @@ impl Observer for Runtime {
     fn arrives(t: &Thread, step: u64, next: &Operation) {
         event_trace::comes(t, step, next);
         successions::comes(t, next);
-        contention::arrives(t, next);
-        systematic::arrives(t, next);
+        contention::record_operation_if_enabled(t, next);
+        systematic::on_scheduling_point(t, next);
         if step.is_multiple_of(crate::sched::token::HEARTBEAT_STEPS)
             && let Some(clocks) = clocks::clocks()
         {
-            crate::base::work::set_atomic_variables(clocks.atomic_variables());
+            crate::base::work::set_atomic_variable_count(clocks.atomic_variables());
         }
         if !matches!(next, Operation::Access(_) | Operation::End) {
-            hot::synchronises();
+            hot::on_thread_synchronisation();
         }
     }
 
     fn uses_object(t: &Thread, kind: ObjectKind, address: u64) {
         quarantine::synchronised(t, kind, address);
-        dead_frame::check(t, kind, address);
+        dead_frame::check_use_after_return(t, kind, address);
     }
 
     fn waits(t: &Thread, step: u64) {
         event_trace::waits(t, step);
-        systematic::waits(t);
+        systematic::on_wait_begin(t);
     }
 
     fn wait_ended(t: &Thread, wait: Wait) {
-        dead_frame::check_wait(t, wait);
+        dead_frame::check_awaited_lock_is_alive(t, wait);
     }
 
     fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot {
@@ -90,7 +90,7 @@ impl Observer for Runtime {
     }
 
     fn pick(question: &Question<'_>) -> Option<ThreadId> {
-        systematic::pick(question)
+        systematic::pick_next_thread(question)
     }
 
     fn threads_met(met: &Met, step: u64) {
@@ -98,14 +98,14 @@ impl Observer for Runtime {
     }
 
     #[inline(always)]
-    fn settle_locks(t: &Thread) {
+    fn flush_lock_journal(t: &Thread) {
         if journal::is_open(t) {
             journal::settle(t);
         }
     }
 
     #[inline(always)]
-    fn settle_loads() {
+    fn flush_batched_atomics() {
         repeated_loads::end();
     }
 
@@ -125,7 +125,7 @@ impl Observer for Runtime {
 
     fn signal_taken(t: &Thread, signal: i32) {
         systematic::give_up(deadheat_model::execution::Obstacle::External);
-        kernel_edges::takes_signal(t, signal);
+        kernel_edges::on_signal_received(t, signal);
     }
 
     fn handler_changed_errno(t: &Thread, handler: usize) {
@@ -141,10 +141,10 @@ impl Observer for Runtime {
     }
 
     fn is_stuck(stuck: Stuck<'_>) {
-        stuck_threads::record(stuck);
+        stuck_threads::record_deadlock_or_hang(stuck);
     }
 
     fn run_ends(how: EndKind, place: Option<Place>) {
-        finish::record(how, place);
+        finish::write_final_records(how, place);
     }
 }

@@ -1,16 +1,16 @@
 //! Runs `new-test` without the rest of the tool: `new_test TYPE [PACKAGE]`.
 
-use deadheat_scaffold::{Options, new_test};
+use deadheat_scaffold::{NewTestOptions, generate_test_file};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
-    let options = Options {
+    let options = NewTestOptions {
         type_name: arguments.next().unwrap_or_default(),
         package: arguments.next(),
-        ..Options::default()
+        ..NewTestOptions::default()
     };
-    match new_test(&options) {
+    match generate_test_file(&options) {
         Ok(test) => println!("{test}"),
         Err(error) => {
             eprintln!("error: {error}");

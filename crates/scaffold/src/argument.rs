@@ -1,40 +1,51 @@
 //! Generates the source text for the arguments of a call in a generated test.
 
-use crate::catalog::Catalog;
-use crate::constructor::CAPACITY;
-use crate::instance::{Instance, Method};
-use crate::signature::{Bound, Function, Receiver, Type, has_word, is_standard};
+use crate::catalog::CrateItemCatalog;
+use crate::constructor::CAPACITY_ARGUMENT;
+use crate::instance::{InstantiatedMethod, InstantiatedType};
+use crate::signature::{
+    FunctionSignature, RustType, SelfParameterKind, TraitBound, has_snake_case_word, is_standard_library_path,
+};
 
-/// The maximum number of values that one operation can take: the length of the longest tuple that implements `Argument`.
-const MAX_VARIABLES: usize = 4;
-/// A `usize` with one of these words in its name counts from 0, whereas the integers of a scenario begin at 1.
-const INDEX_WORDS: &[&str] = &["i", "id", "idx", "index", "key", "pos", "position", "slot"];
+/// The maximum number of input values that one operation of a generated test can take: the length of the longest tuple that implements
+/// `Argument`.
+const MAX_VALUES_PER_OPERATION: usize = 4;
+/// A `usize` parameter with one of these words in its name is an index and counts from 0, whereas the integers that the test framework
+/// generates begin at 1.
+const INDEX_PARAMETER_WORDS: &[&str] = &["i", "id", "idx", "index", "key", "pos", "position", "slot"];
 /// A duration or instant is taken for a timeout if its name, or that of the method, has one of these words.
-const TIMEOUT_WORDS: &[&str] = &["timeout", "deadline", "wait", "for", "until"];
+const TIMEOUT_NAME_WORDS: &[&str] = &["timeout", "deadline", "wait", "for", "until"];
 
-pub struct Filler<'a> {
-    catalog: &'a Catalog<'a>,
-    /// The name and the methods of the receiver. A constructor has none, and takes constants instead of variables.
-    receiver: Option<(&'a str, &'a [Method])>,
-    /// The names and types of the values that a scenario provides.
+pub struct ArgumentGenerator<'a> {
+    catalog: &'a CrateItemCatalog<'a>,
+    /// The variable name and the methods of the call's receiver. `None` for a constructor, which takes constants instead of variables.
+    receiver: Option<(&'a str, &'a [InstantiatedMethod])>,
+    /// The names and types of the variables in the arguments, whose values the test framework generates at run time.
     variables: Vec<(String, String)>,
     /// Whether the generated closures and futures return `Err` or `None`.
-    pub fails: bool,
+    pub callbacks_fail: bool,
     /// Whether a closure or future has been generated that could return `Err` or `None`.
-    pub is_fallible: bool,
+    pub has_fallible_callback: bool,
 }
 
 /// Whether an argument is a duration or an instant. The locks of `lock_api` take these as associated types.
-pub fn is_time(name: &str, input: &Type) -> bool {
-    matches!(input.standard(), Some(("Duration" | "Instant", _))) || (name == "timeout" && *input == Type::Other)
+pub fn is_duration_or_instant(name: &str, input: &RustType) -> bool {
+    matches!(input.std_name_and_arguments(), Some(("Duration" | "Instant", _)))
+        || (name == "timeout" && *input == RustType::Other)
 }
 
-/// The expression for a short timeout. Other times, such as the lifetime of a cache entry, are an error: they would change later results.
-fn timeout(function: &Function, name: &str, input: &Type) -> Result<&'static str, &'static str> {
-    if !function.has_word(TIMEOUT_WORDS) && !has_word(name, TIMEOUT_WORDS) {
+/// The source text of a short timeout for this argument. A time that is not a timeout, such as the lifetime of a cache entry, gives an
+/// error, because it would change the results of later calls.
+fn timeout_expression(
+    function: &FunctionSignature,
+    name: &str,
+    input: &RustType,
+) -> Result<&'static str, &'static str> {
+    if !function.name_has_any_word(TIMEOUT_NAME_WORDS) && !has_snake_case_word(name, TIMEOUT_NAME_WORDS) {
         return Err("its result depends on the time");
     }
-    let is_instant = input.name() == "Instant" || (*input == Type::Other && function.has_word(&["until", "deadline"]));
+    let is_instant = input.unqualified_name() == "Instant"
+        || (*input == RustType::Other && function.name_has_any_word(&["until", "deadline"]));
     Ok(if is_instant {
         "std::time::Instant::now() + TIMEOUT"
     } else {
@@ -42,27 +53,31 @@ fn timeout(function: &Function, name: &str, input: &Type) -> Result<&'static str
     })
 }
 
-impl<'a> Filler<'a> {
-    pub fn constants(catalog: &'a Catalog<'a>) -> Self {
-        Filler {
+impl<'a> ArgumentGenerator<'a> {
+    pub fn with_constant_arguments(catalog: &'a CrateItemCatalog<'a>) -> Self {
+        ArgumentGenerator {
             catalog,
             receiver: None,
             variables: Vec::new(),
-            fails: false,
-            is_fallible: false,
+            callbacks_fail: false,
+            has_fallible_callback: false,
         }
     }
 
-    pub fn variables(catalog: &'a Catalog<'a>, receiver: &'a str, methods: &'a [Method]) -> Self {
-        Filler {
+    pub fn with_variable_arguments(
+        catalog: &'a CrateItemCatalog<'a>,
+        receiver: &'a str,
+        methods: &'a [InstantiatedMethod],
+    ) -> Self {
+        ArgumentGenerator {
             receiver: Some((receiver, methods)),
-            ..Filler::constants(catalog)
+            ..ArgumentGenerator::with_constant_arguments(catalog)
         }
     }
 
-    /// The pattern and type of the second parameter of an operation's closure, which receives the scenario's values. `None` if it needs
-    /// none.
-    pub fn pattern(&self) -> Option<String> {
+    /// The source text `pattern: Type` of the second parameter of an operation's closure, which receives the values that the test framework
+    /// generates. `None` if the arguments use no such value.
+    pub fn closure_parameter_text(&self) -> Option<String> {
         let (names, types): (Vec<_>, Vec<_>) = self.variables.iter().cloned().unzip();
         match names.len() {
             0 => None,
@@ -72,34 +87,36 @@ impl<'a> Filler<'a> {
     }
 
     /// The source text of a method's arguments, separated by commas, or the reason why they cannot be generated.
-    pub fn fill_method(&mut self, function: &Function) -> Result<String, String> {
+    pub fn generate_method_arguments(&mut self, function: &FunctionSignature) -> Result<String, String> {
         let mut arguments = Vec::new();
-        for (name, input) in function.arguments() {
+        for (name, input) in function.inputs_without_self() {
             arguments.push(match input {
-                _ if is_time(name, input) => timeout(function, name, input)?.into(),
-                _ if *input == Type::size() && has_word(name, INDEX_WORDS) => self.fill_one(name, input)? + " - 1",
+                _ if is_duration_or_instant(name, input) => timeout_expression(function, name, input)?.into(),
+                _ if *input == RustType::usize_type() && has_snake_case_word(name, INDEX_PARAMETER_WORDS) => {
+                    self.generate_argument(name, input)? + " - 1"
+                }
                 // These are guesses, which the compiler judges. An associated type is usually that of the items.
-                Type::Other => self.fill_one(name, &Type::Payload)?,
-                Type::Generic(_) => self.fill_one(name, &Type::size())?,
-                Type::Bounded(_) => self
-                    .fill_one(name, input)
-                    .or_else(|_| self.fill_one(name, &Type::size()))?,
-                _ => self.fill_one(name, input)?,
+                RustType::Other => self.generate_argument(name, &RustType::Payload)?,
+                RustType::Generic(_) => self.generate_argument(name, &RustType::usize_type())?,
+                RustType::Bounded(_) => self
+                    .generate_argument(name, input)
+                    .or_else(|_| self.generate_argument(name, &RustType::usize_type()))?,
+                _ => self.generate_argument(name, input)?,
             });
         }
-        match self.variables.len() > MAX_VARIABLES {
-            true => Err(format!("it needs more than {MAX_VARIABLES} values")),
+        match self.variables.len() > MAX_VALUES_PER_OPERATION {
+            true => Err(format!("it needs more than {MAX_VALUES_PER_OPERATION} values")),
             false => Ok(arguments.join(", ")),
         }
     }
 
     /// The source text of one argument, or the reason why it cannot be generated.
-    pub fn fill_one(&mut self, name: &str, input: &Type) -> Result<String, String> {
-        self.fill(name, input)
+    pub fn generate_argument(&mut self, name: &str, input: &RustType) -> Result<String, String> {
+        self.expression_for_type(name, input)
             .ok_or_else(|| format!("no value is known for `{name}`"))
     }
 
-    fn value(&mut self, name: &str, of_type: &str, constant: &str) -> String {
+    fn new_variable_or_constant(&mut self, name: &str, of_type: &str, constant: &str) -> String {
         let Some((receiver, _)) = self.receiver else {
             return constant.into();
         };
@@ -115,113 +132,141 @@ impl<'a> Filler<'a> {
         name
     }
 
-    fn fill(&mut self, name: &str, input: &Type) -> Option<String> {
+    fn expression_for_type(&mut self, name: &str, input: &RustType) -> Option<String> {
         Some(match input {
-            Type::Payload => self.value(name, "Payload", "Payload::new(0)"),
-            Type::Primitive(primitive) => match &**primitive {
-                "bool" => self.value(name, "bool", "false"),
-                "f32" | "f64" => self.value(name, primitive, "1.0"),
-                "str" => self.value(name, "String", "String::new()"),
+            RustType::Payload => self.new_variable_or_constant(name, "Payload", "Payload::new(0)"),
+            RustType::Primitive(primitive) => match &**primitive {
+                "bool" => self.new_variable_or_constant(name, "bool", "false"),
+                "f32" | "f64" => self.new_variable_or_constant(name, primitive, "1.0"),
+                "str" => self.new_variable_or_constant(name, "String", "String::new()"),
                 "char" => "'a'".into(),
                 "never" => return None,
-                _ => self.value(name, primitive, CAPACITY),
+                _ => self.new_variable_or_constant(name, primitive, CAPACITY_ARGUMENT),
             },
-            Type::Reference { is_mutable, target } => {
+            RustType::Reference { is_mutable, target } => {
                 let borrow = if *is_mutable { "&mut " } else { "&" };
                 let target = match &**target {
-                    Type::Named(key, _) if !is_standard(key) => self.made_by_receiver(target)?,
-                    _ => self.fill(name, target).or_else(|| self.made_by_receiver(target))?,
+                    RustType::Named(key, _) if !is_standard_library_path(key) => {
+                        self.receiver_call_returning(target)?
+                    }
+                    _ => self
+                        .expression_for_type(name, target)
+                        .or_else(|| self.receiver_call_returning(target))?,
                 };
                 format!("{borrow}{target}")
             }
-            Type::Tuple(parts) => {
-                let parts: Vec<_> = parts.iter().map(|part| self.fill(name, part)).collect::<Option<_>>()?;
+            RustType::Tuple(parts) => {
+                let parts: Vec<_> = parts
+                    .iter()
+                    .map(|part| self.expression_for_type(name, part))
+                    .collect::<Option<_>>()?;
                 format!("({}{})", parts.join(", "), if parts.len() == 1 { "," } else { "" })
             }
-            Type::Slice(element) => format!("[{}]", self.fill(name, element)?),
-            Type::Bounded(bounds) => bounds.iter().find_map(|bound| self.fill_bound(name, bound))?,
-            Type::Named(..) => match input.standard() {
-                Some(("String", _)) => self.value(name, "String", "String::new()"),
+            RustType::Slice(element) => format!("[{}]", self.expression_for_type(name, element)?),
+            RustType::Bounded(bounds) => bounds
+                .iter()
+                .find_map(|bound| self.expression_for_trait_bound(name, bound))?,
+            RustType::Named(..) => match input.std_name_and_arguments() {
+                Some(("String", _)) => self.new_variable_or_constant(name, "String", "String::new()"),
                 Some(("Duration", _)) => "std::time::Duration::from_secs(3600)".into(),
-                Some(("Option", [inner])) if matches!(inner.name(), "Duration" | "Instant") => "None".into(),
-                Some(("Option", [inner])) => format!("Some({})", self.fill(name, inner)?),
-                Some(("Result", [inner, Type::Generic(_)])) => format!("Ok::<_, ()>({})", self.fill(name, inner)?),
-                Some(("Result", [inner, _])) => format!("Ok({})", self.fill(name, inner)?),
-                Some(("Box", [inner])) => format!("Box::new({})", self.fill(name, inner)?),
-                Some(("Arc", [inner])) => format!("std::sync::Arc::new({})", self.fill(name, inner)?),
-                Some(("Vec", [inner])) => format!("vec![{}]", self.fill(name, inner)?),
+                Some(("Option", [inner])) if matches!(inner.unqualified_name(), "Duration" | "Instant") => {
+                    "None".into()
+                }
+                Some(("Option", [inner])) => format!("Some({})", self.expression_for_type(name, inner)?),
+                Some(("Result", [inner, RustType::Generic(_)])) => {
+                    format!("Ok::<_, ()>({})", self.expression_for_type(name, inner)?)
+                }
+                Some(("Result", [inner, _])) => format!("Ok({})", self.expression_for_type(name, inner)?),
+                Some(("Box", [inner])) => format!("Box::new({})", self.expression_for_type(name, inner)?),
+                Some(("Arc", [inner])) => format!("std::sync::Arc::new({})", self.expression_for_type(name, inner)?),
+                Some(("Vec", [inner])) => format!("vec![{}]", self.expression_for_type(name, inner)?),
                 Some(("Ordering", _)) => "std::sync::atomic::Ordering::SeqCst".into(),
-                Some(("NonZero" | "NonZeroUsize", _)) => format!("std::num::NonZero::new({CAPACITY}).unwrap()"),
+                Some(("NonZero" | "NonZeroUsize", _)) => {
+                    format!("std::num::NonZero::new({CAPACITY_ARGUMENT}).unwrap()")
+                }
                 Some(_) => return None,
                 None => {
-                    let instance = Instance::of(self.catalog, input)?;
-                    if instance.definition().alias_of.is_some() && instance.full.name() != input.name() {
-                        return self.fill(name, &instance.full);
+                    let instance = InstantiatedType::resolve_named_type(self.catalog, input)?;
+                    if instance.type_definition().alias_of.is_some()
+                        && instance.resolved_type.unqualified_name() != input.unqualified_name()
+                    {
+                        return self.expression_for_type(name, &instance.resolved_type);
                     }
-                    instance.implements("Default").then_some("Default::default()")?.into()
+                    instance
+                        .implements_trait("Default")
+                        .then_some("Default::default()")?
+                        .into()
                 }
             },
             _ => return None,
         })
     }
 
-    /// A call on the receiver that provides a borrowed argument of this type, such as the guard of an epoch.
-    fn made_by_receiver(&self, wanted: &Type) -> Option<String> {
+    /// The source text of a method call on the receiver that produces an argument of this type, such as the guard of an epoch, for the
+    /// caller to borrow.
+    fn receiver_call_returning(&self, wanted: &RustType) -> Option<String> {
         let (receiver, methods) = self.receiver?;
-        let is_wanted = |output: &Type| match wanted {
-            Type::Bounded(bounds) => bounds.iter().any(|bound| output.name().ends_with(&bound.name)),
-            _ => output.name().ends_with("Guard") && output.name() == wanted.name(),
+        let is_wanted = |output: &RustType| match wanted {
+            RustType::Bounded(bounds) => bounds
+                .iter()
+                .any(|bound| output.unqualified_name().ends_with(&bound.name)),
+            _ => output.unqualified_name().ends_with("Guard") && output.unqualified_name() == wanted.unqualified_name(),
         };
         let maker = methods.iter().map(|method| &method.function).find(|function| {
-            function.receiver() == Some(Receiver::Shared)
-                && function.arguments().is_empty()
+            function.self_parameter_kind() == Some(SelfParameterKind::Shared)
+                && function.inputs_without_self().is_empty()
                 && is_wanted(&function.output)
         })?;
         Some(format!("{receiver}.{}()", maker.name))
     }
 
-    fn fill_bound(&mut self, name: &str, bound: &Bound) -> Option<String> {
+    fn expression_for_trait_bound(&mut self, name: &str, bound: &TraitBound) -> Option<String> {
         match (&*bound.name, &bound.arguments[..], &bound.output) {
-            ("Fn" | "FnMut" | "FnOnce", inputs, Some(output)) => self.closure(inputs, output, bound.name == "FnOnce"),
-            ("Into" | "AsRef" | "Borrow", [target], _) => self.fill(name, target),
-            ("IntoIterator", _, Some(item)) => Some(format!("[{}]", self.fill(name, item)?)),
-            ("Future", _, Some(output)) => Some(format!("std::future::ready({})", self.outcome(output)?)),
-            ("RangeBounds", [limit], _) => Some(format!("{}..", self.fill("start", limit)?)),
+            ("Fn" | "FnMut" | "FnOnce", inputs, Some(output)) => {
+                self.closure_expression(inputs, output, bound.name == "FnOnce")
+            }
+            ("Into" | "AsRef" | "Borrow", [target], _) => self.expression_for_type(name, target),
+            ("IntoIterator", _, Some(item)) => Some(format!("[{}]", self.expression_for_type(name, item)?)),
+            ("Future", _, Some(output)) => Some(format!(
+                "std::future::ready({})",
+                self.callback_return_expression(output)?
+            )),
+            ("RangeBounds", [limit], _) => Some(format!("{}..", self.expression_for_type("start", limit)?)),
             _ => None,
         }
     }
 
     /// The expression that a generated closure or future returns.
-    fn outcome(&mut self, output: &Type) -> Option<String> {
-        let failure = match output.standard() {
+    fn callback_return_expression(&mut self, output: &RustType) -> Option<String> {
+        let failure = match output.std_name_and_arguments() {
             Some(("Option", _)) => "None",
-            Some(("Result", [_, Type::Generic(_)])) => "Err(())",
-            Some(("Result", [_, error])) if *error == Type::UNIT => "Err(())",
-            _ => return self.fill("value", output),
+            Some(("Result", [_, RustType::Generic(_)])) => "Err(())",
+            Some(("Result", [_, error])) if *error == RustType::UNIT => "Err(())",
+            _ => return self.expression_for_type("value", output),
         };
-        self.is_fallible = true;
-        if self.fails {
+        self.has_fallible_callback = true;
+        if self.callbacks_fail {
             Some(failure.into())
         } else {
-            self.fill("value", output)
+            self.expression_for_type("value", output)
         }
     }
 
-    fn closure(&mut self, inputs: &[Type], output: &Type, is_called_once: bool) -> Option<String> {
+    fn closure_expression(&mut self, inputs: &[RustType], output: &RustType, is_called_once: bool) -> Option<String> {
         let mut names = vec!["_"; inputs.len()];
         let referent = match inputs.last() {
-            Some(Type::Reference { is_mutable, target }) => Some((*is_mutable, &**target)),
+            Some(RustType::Reference { is_mutable, target }) => Some((*is_mutable, &**target)),
             _ => None,
         };
         let known = self.variables.len();
         let body = match (output, referent) {
-            (Type::Generic(_), Some((false, _))) => "format!(\"{current:?}\")".into(),
-            (_, Some((true, target))) if matches!(output, Type::Generic(_)) || *output == Type::UNIT => {
-                format!("*current = {}", self.fill("value", target)?)
+            (RustType::Generic(_), Some((false, _))) => "format!(\"{current:?}\")".into(),
+            (_, Some((true, target))) if matches!(output, RustType::Generic(_)) || *output == RustType::UNIT => {
+                format!("*current = {}", self.expression_for_type("value", target)?)
             }
-            (Type::Generic(_), None) => "()".into(),
-            (Type::Primitive(name), _) if name == "bool" => self.fill("answer", output)?,
-            _ => self.outcome(output)?,
+            (RustType::Generic(_), None) => "()".into(),
+            (RustType::Primitive(name), _) if name == "bool" => self.expression_for_type("answer", output)?,
+            _ => self.callback_return_expression(output)?,
         };
         if let Some(last) = names.last_mut().filter(|_| body.contains("current")) {
             *last = "current";

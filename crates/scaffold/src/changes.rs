@@ -1,47 +1,47 @@
-//! Changes to the user's files, which are undone unless they are kept.
+//! Tracks changes to the user's files, and undoes them on drop unless they were committed.
 
-use crate::Error;
+use crate::NewTestError;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 #[derive(Default)]
-pub struct Changes {
+pub struct UndoableFileChanges {
     /// The original content of each file, or `None` if it did not exist.
     files: Vec<(PathBuf, Option<Vec<u8>>)>,
     /// The directories that were created, parents first.
     directories: Vec<PathBuf>,
 }
 
-impl Changes {
+impl UndoableFileChanges {
     /// Saves the original content of a file that is about to change, so that the change can be undone.
-    pub fn save(&mut self, path: &Path) -> Result<(), Error> {
+    pub fn back_up_original(&mut self, path: &Path) -> Result<(), NewTestError> {
         if self.files.iter().all(|(saved, _)| saved != path) {
             let original = match fs::read(path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-                content => Some(content.map_err(Error::file(path))?),
+                content => Some(content.map_err(NewTestError::file_error_mapper(path))?),
             };
             self.files.push((path.into(), original));
         }
         Ok(())
     }
 
-    pub fn write(&mut self, path: &Path, content: impl AsRef<[u8]>) -> Result<(), Error> {
-        self.save(path)?;
+    pub fn write_with_backup(&mut self, path: &Path, content: impl AsRef<[u8]>) -> Result<(), NewTestError> {
+        self.back_up_original(path)?;
         let missing: Vec<_> = path.ancestors().skip(1).take_while(|parent| !parent.exists()).collect();
         for directory in missing.into_iter().rev() {
-            fs::create_dir(directory).map_err(Error::file(directory))?;
+            fs::create_dir(directory).map_err(NewTestError::file_error_mapper(directory))?;
             self.directories.push(directory.into());
         }
-        fs::write(path, content).map_err(Error::file(path))
+        fs::write(path, content).map_err(NewTestError::file_error_mapper(path))
     }
 
-    pub fn keep(&mut self) {
+    pub fn commit_changes(&mut self) {
         self.files.clear();
         self.directories.clear();
     }
 }
 
-impl Drop for Changes {
+impl Drop for UndoableFileChanges {
     fn drop(&mut self) {
         for (path, original) in &self.files {
             match original {

@@ -1,11 +1,11 @@
 //! The source text of a generated test while it is being written. Each line has alternatives, which are tried until one compiles.
 
 use crate::cargo::CompileError;
-use crate::omission::Object;
-use crate::signature::Key;
+use crate::omission::ReturnedObjectType;
+use crate::signature::DefinitionPath;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-const SORTED: &str = "
+const SORTED_HELPER_SOURCE: &str = "
 /// The items in an order that does not depend on hashes or addresses.
 fn sorted(items: impl Iterator<Item = impl std::fmt::Debug>) -> Vec<String> {
     let mut items: Vec<_> = items.map(|item| format!(\"{:?}\", item)).collect();
@@ -14,15 +14,15 @@ fn sorted(items: impl Iterator<Item = impl std::fmt::Debug>) -> Vec<String> {
 }
 ";
 
-const TIMEOUT: &str = "
+const TIMEOUT_CONST_SOURCE: &str = "
 /// How long a call with a timeout or a deadline waits.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1);
 ";
 
 /// A comment with a list of names is continued on a new line beyond this many characters.
-const COMMENT_WIDTH: usize = 100;
+const MAX_COMMENT_COLUMNS: usize = 100;
 
-pub struct Draft {
+pub struct TestSourceDraft {
     /// The name of the test function.
     pub name: String,
     pub type_path: String,
@@ -30,101 +30,110 @@ pub struct Draft {
     pub api: String,
     /// The source text of the call that begins the test's builder chain: `Test::new(..)` or `Test::pair(..)`.
     pub head: String,
-    /// The type of the object that all threads share, if there is one. Its methods are the top-level entries.
-    pub shared: Option<Key>,
-    pub entries: Vec<Entry>,
+    /// The type of the object that all threads of the test share, if there is one. The top-level `entries` call its methods.
+    pub shared: Option<DefinitionPath>,
+    pub entries: Vec<TestBuilderCall>,
 }
 
-enum Form {
+enum BuilderCallAlternative {
     Line(String),
-    /// A call whose last argument is a closure that lists more operations.
+    /// A builder call whose last argument is a closure that lists nested operations, such as those on a lock's guard.
     Group {
         opening: String,
         variable: String,
         /// The type whose methods the group's `entries` call.
-        of_type: Option<Key>,
-        entries: Vec<Entry>,
+        of_type: Option<DefinitionPath>,
+        entries: Vec<TestBuilderCall>,
     },
 }
 
 /// One call in the test's builder chain, such as `.op(..)`, with its alternative spellings.
-pub struct Entry {
+pub struct TestBuilderCall {
     name: String,
-    /// The alternatives that the compiler has not rejected. The first is in use. If none is left, the entry is written as a comment.
-    forms: VecDeque<Form>,
-    /// Why the entry is written as a comment, or why the compiler rejected its first form.
+    /// The alternative spellings that the compiler has not rejected. The first is in use. If none is left, the call is written as a
+    /// comment.
+    forms: VecDeque<BuilderCallAlternative>,
+    /// Why this builder call is written as a comment, or why the compiler rejected its first spelling.
     reason: Option<String>,
-    /// The first line of this entry that the compiler rejected. It is shown as a comment if no form compiles.
-    attempt: Option<String>,
-    /// The objects that the call returns. A comment names their methods, unless a group lists them.
-    returned: Vec<Object>,
+    /// The first spelling of this builder call that the compiler rejected. It is shown as a comment if no spelling compiles.
+    first_rejected_line: Option<String>,
+    /// The objects that the call returns. A comment in the test names their methods, unless nested operations call them.
+    returned: Vec<ReturnedObjectType>,
     is_constructor: bool,
 }
 
-impl Entry {
-    fn new(name: &str, forms: VecDeque<Form>) -> Entry {
-        Entry {
+impl TestBuilderCall {
+    fn new(name: &str, forms: VecDeque<BuilderCallAlternative>) -> TestBuilderCall {
+        TestBuilderCall {
             name: name.into(),
             forms,
             reason: None,
-            attempt: None,
+            first_rejected_line: None,
             returned: Vec::new(),
             is_constructor: false,
         }
     }
 
-    pub fn line(name: &str, candidates: Vec<String>) -> Entry {
-        Entry::new(name, candidates.into_iter().map(Form::Line).collect())
+    pub fn from_candidate_lines(name: &str, candidates: Vec<String>) -> TestBuilderCall {
+        TestBuilderCall::new(name, candidates.into_iter().map(BuilderCallAlternative::Line).collect())
     }
 
-    pub fn constructor(name: &str, function: &str) -> Entry {
-        Entry {
+    pub fn for_constructor(name: &str, function: &str) -> TestBuilderCall {
+        TestBuilderCall {
             is_constructor: true,
-            ..Entry::line(name, vec![format!(".constructor({name:?}, {function})")])
+            ..TestBuilderCall::from_candidate_lines(name, vec![format!(".constructor({name:?}, {function})")])
         }
     }
 
-    pub fn group(name: &str, opening: String, variable: &str, of_type: Option<Key>, entries: Vec<Entry>) -> Entry {
-        let group = Form::Group {
+    pub fn with_nested_operations(
+        name: &str,
+        opening: String,
+        variable: &str,
+        of_type: Option<DefinitionPath>,
+        entries: Vec<TestBuilderCall>,
+    ) -> TestBuilderCall {
+        let group = BuilderCallAlternative::Group {
             opening,
             variable: variable.into(),
             of_type,
             entries,
         };
-        Entry::new(name, [group].into())
+        TestBuilderCall::new(name, [group].into())
     }
 
-    pub fn left_out(name: &str, reason: String) -> Entry {
-        Entry {
+    pub fn omitted_with_reason(name: &str, reason: String) -> TestBuilderCall {
+        TestBuilderCall {
             reason: Some(reason),
-            ..Entry::new(name, VecDeque::new())
+            ..TestBuilderCall::new(name, VecDeque::new())
         }
     }
 
-    pub fn returning(mut self, objects: Vec<Object>) -> Entry {
+    pub fn with_returned_objects(mut self, objects: Vec<ReturnedObjectType>) -> TestBuilderCall {
         self.returned = objects;
         self
     }
 
-    /// Appends the forms of `other`, to be tried if the compiler rejects all forms of this entry.
-    pub fn or(mut self, other: Entry) -> Entry {
+    /// Appends the alternative spellings of `other`, to be tried if the compiler rejects all spellings of this call.
+    pub fn with_fallback(mut self, other: TestBuilderCall) -> TestBuilderCall {
         self.forms.extend(other.forms);
         self
     }
 
-    /// Whether the entry has only its last fallback form left, which discards the result of the call.
-    pub fn has_no_result(&self) -> bool {
+    /// Whether only the last fallback spelling of this builder call is left, which discards the method's result.
+    pub fn discards_call_result(&self) -> bool {
         self.forms.len() == 1
     }
 
-    fn reject(&mut self, position: &[usize], message: &str) {
+    fn reject_uncompilable_alternative(&mut self, position: &[usize], message: &str) {
         match (position, self.forms.front_mut()) {
-            ([index, rest @ ..], Some(Form::Group { entries, .. })) => entries[*index].reject(rest, message),
+            ([index, rest @ ..], Some(BuilderCallAlternative::Group { entries, .. })) => {
+                entries[*index].reject_uncompilable_alternative(rest, message)
+            }
             ([], _) => {
                 self.reason
                     .get_or_insert_with(|| format!("it does not compile: {message}"));
-                if let Some(Form::Line(line)) = self.forms.pop_front() {
-                    self.attempt.get_or_insert(line);
+                if let Some(BuilderCallAlternative::Line(line)) = self.forms.pop_front() {
+                    self.first_rejected_line.get_or_insert(line);
                 }
             }
             _ => {}
@@ -133,53 +142,54 @@ impl Entry {
 }
 
 #[derive(Default)]
-pub struct Rendered {
+pub struct RenderedTestSource {
     pub text: String,
-    /// For each line of `text`, the path of indices through nested groups to its entry. It is empty for a line that is in no entry.
+    /// For each line of `text`, the builder call that produced it, as a path of indices through the nested calls. The path is empty for a
+    /// line that belongs to no builder call.
     positions: Vec<Vec<usize>>,
 }
 
-impl Rendered {
-    fn push(&mut self, indent: usize, line: &str, position: &[usize]) {
+impl RenderedTestSource {
+    fn push_line(&mut self, indent: usize, line: &str, position: &[usize]) {
         self.text += &format!("{}{line}\n", "    ".repeat(indent));
         self.positions.push(position.into());
     }
 
-    fn push_names(&mut self, indent: usize, heading: &str, names: &[impl AsRef<str>], position: &[usize]) {
+    fn push_name_list_comment(&mut self, indent: usize, heading: &str, names: &[impl AsRef<str>], position: &[usize]) {
         let mut line = format!("// {heading}:");
         for (index, name) in names.iter().map(AsRef::as_ref).enumerate() {
             if index > 0 {
                 line.push(',');
-                if line.len() + name.len() > COMMENT_WIDTH {
-                    self.push(indent, &line, position);
+                if line.len() + name.len() > MAX_COMMENT_COLUMNS {
+                    self.push_line(indent, &line, position);
                     line = "//    ".into();
                 }
             }
             line = format!("{line} {name}");
         }
-        self.push(indent, &line, position);
+        self.push_line(indent, &line, position);
     }
 
-    fn push_entries(&mut self, entries: &[Entry], parent: &[usize]) {
+    fn push_builder_calls(&mut self, entries: &[TestBuilderCall], parent: &[usize]) {
         let indent = 2 + 2 * parent.len();
         let mut left_out = BTreeMap::<_, Vec<_>>::new();
         for entry in entries
             .iter()
-            .filter(|entry| entry.forms.is_empty() && entry.attempt.is_none())
+            .filter(|entry| entry.forms.is_empty() && entry.first_rejected_line.is_none())
         {
             left_out
                 .entry(entry.reason.as_deref().unwrap_or_default())
                 .or_default()
                 .push(&*entry.name);
         }
-        let comments = |rendered: &mut Rendered| {
+        let comments = |rendered: &mut RenderedTestSource| {
             for (reason, names) in &left_out {
-                rendered.push_names(indent, &format!("Left out, as {reason}"), names, parent);
+                rendered.push_name_list_comment(indent, &format!("Left out, as {reason}"), names, parent);
             }
             for entry in entries.iter().filter(|entry| entry.forms.is_empty()) {
-                if let (Some(reason), Some(attempt)) = (&entry.reason, &entry.attempt) {
-                    rendered.push(indent, &format!("// Left out, as {reason}"), parent);
-                    rendered.push(indent, &format!("// {attempt}"), parent);
+                if let (Some(reason), Some(attempt)) = (&entry.reason, &entry.first_rejected_line) {
+                    rendered.push_line(indent, &format!("// Left out, as {reason}"), parent);
+                    rendered.push_line(indent, &format!("// {attempt}"), parent);
                 }
             }
         };
@@ -191,17 +201,17 @@ impl Rendered {
             let position = [parent, &[index]].concat();
             match entry.forms.front() {
                 None => continue,
-                Some(Form::Line(line)) => self.push(indent, line, &position),
-                Some(Form::Group {
+                Some(BuilderCallAlternative::Line(line)) => self.push_line(indent, line, &position),
+                Some(BuilderCallAlternative::Group {
                     opening,
                     variable,
                     entries,
                     ..
                 }) => {
-                    self.push(indent, &format!("{opening}|{variable}| {{"), &position);
-                    self.push(indent + 1, variable, &position);
-                    self.push_entries(entries, &position);
-                    self.push(indent, "})", &position);
+                    self.push_line(indent, &format!("{opening}|{variable}| {{"), &position);
+                    self.push_line(indent + 1, variable, &position);
+                    self.push_builder_calls(entries, &position);
+                    self.push_line(indent, "})", &position);
                 }
             }
         }
@@ -211,12 +221,12 @@ impl Rendered {
     }
 }
 
-fn counts(entries: &[Entry], is_end: bool) -> (usize, usize) {
-    let count = |entry: &Entry| match entry.forms.front() {
+fn count_operations_and_omissions(entries: &[TestBuilderCall], is_end: bool) -> (usize, usize) {
+    let count = |entry: &TestBuilderCall| match entry.forms.front() {
         None => (0, 1),
-        Some(Form::Line(_)) => (usize::from(!entry.is_constructor), 0),
-        Some(Form::Group { entries, .. }) => {
-            let (operations, left_out) = counts(entries, false);
+        Some(BuilderCallAlternative::Line(_)) => (usize::from(!entry.is_constructor), 0),
+        Some(BuilderCallAlternative::Group { entries, .. }) => {
+            let (operations, left_out) = count_operations_and_omissions(entries, false);
             (operations + usize::from(!is_end), left_out)
         }
     };
@@ -226,41 +236,46 @@ fn counts(entries: &[Entry], is_end: bool) -> (usize, usize) {
         .fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1))
 }
 
-/// Collects the objects that the entries in use return, and the types whose methods they list.
-fn collect_objects<'a>(entries: &'a [Entry], returned: &mut Vec<&'a Object>, listed: &mut BTreeSet<&'a Key>) {
+/// Collects in `returned` the objects that the builder calls in use return, and in `listed` the types whose methods their nested operations
+/// call.
+fn collect_returned_objects<'a>(
+    entries: &'a [TestBuilderCall],
+    returned: &mut Vec<&'a ReturnedObjectType>,
+    listed: &mut BTreeSet<&'a DefinitionPath>,
+) {
     for entry in entries.iter().filter(|entry| !entry.forms.is_empty()) {
         returned.extend(&entry.returned);
-        if let Some(Form::Group { of_type, entries, .. }) = entry.forms.front() {
+        if let Some(BuilderCallAlternative::Group { of_type, entries, .. }) = entry.forms.front() {
             listed.extend(of_type);
-            collect_objects(entries, returned, listed);
+            collect_returned_objects(entries, returned, listed);
         }
     }
 }
 
-impl Draft {
-    /// The objects that operations return and whose methods no group lists, without duplicates.
-    fn unlisted_objects(&self) -> Vec<&Object> {
+impl TestSourceDraft {
+    /// The objects that the test's operations return and whose methods the test never calls, without duplicates.
+    fn untested_returned_objects(&self) -> Vec<&ReturnedObjectType> {
         let (mut returned, mut listed) = (Vec::new(), self.shared.iter().collect());
-        collect_objects(&self.entries, &mut returned, &mut listed);
+        collect_returned_objects(&self.entries, &mut returned, &mut listed);
         returned.retain(|object| listed.insert(&object.key));
         returned
     }
 
-    pub fn render(&self) -> Rendered {
-        let mut body = Rendered::default();
-        body.push(1, &self.head, &[]);
-        body.push_entries(&self.entries, &[]);
-        for Object { name, methods, .. } in self.unlisted_objects() {
-            body.push_names(2, &format!("Not called on a returned `{name}`"), methods, &[]);
+    pub fn render(&self) -> RenderedTestSource {
+        let mut body = RenderedTestSource::default();
+        body.push_line(1, &self.head, &[]);
+        body.push_builder_calls(&self.entries, &[]);
+        for ReturnedObjectType { name, methods, .. } in self.untested_returned_objects() {
+            body.push_name_list_comment(2, &format!("Not called on a returned `{name}`"), methods, &[]);
         }
-        body.push(2, ".run();", &[]);
+        body.push_line(2, ".run();", &[]);
         let uses = |word| {
             body.text
                 .lines()
                 .any(|line| !line.trim_start().starts_with("//") && line.contains(word))
         };
         let imports = if uses("Payload") { "{Payload, Test}" } else { "Test" };
-        let Draft {
+        let TestSourceDraft {
             name, type_path, api, ..
         } = self;
         let header = format!(
@@ -272,18 +287,19 @@ impl Draft {
              #[test]\n\
              fn {name}_operations() {{\n"
         );
-        let definitions = [("TIMEOUT", TIMEOUT), ("sorted(", SORTED)].into_iter();
+        let definitions = [("TIMEOUT", TIMEOUT_CONST_SOURCE), ("sorted(", SORTED_HELPER_SOURCE)].into_iter();
         let footer: String = definitions
             .filter_map(|(word, text)| uses(word).then_some(text))
             .collect();
         let mut positions = vec![Vec::new(); header.lines().count()];
         let text = format!("{header}{}}}\n{footer}", body.text);
         positions.extend(body.positions);
-        Rendered { text, positions }
+        RenderedTestSource { text, positions }
     }
 
-    /// Switches each entry that has a compile error to its next alternative. Returns false if an error lies outside all entries.
-    pub fn reject(&mut self, rendered: &Rendered, errors: &[CompileError]) -> bool {
+    /// Switches each builder call that has a compile error to its next alternative spelling. Returns false if an error lies outside all
+    /// builder calls.
+    pub fn replace_failing_lines(&mut self, rendered: &RenderedTestSource, errors: &[CompileError]) -> bool {
         let mut rejected = BTreeMap::new();
         for error in errors {
             match rendered
@@ -296,14 +312,14 @@ impl Draft {
             }
         }
         for ((index, rest), message) in rejected.into_iter().rev() {
-            self.entries[*index].reject(rest, message);
+            self.entries[*index].reject_uncompilable_alternative(rest, message);
         }
         true
     }
 
-    /// The number of operations, and of methods that are left out.
-    pub fn counts(&self) -> (usize, usize) {
-        counts(&self.entries, self.head.starts_with("Test::pair"))
+    /// The number of operations in the test, and the number of methods that are left out of it.
+    pub fn operation_and_omission_counts(&self) -> (usize, usize) {
+        count_operations_and_omissions(&self.entries, self.head.starts_with("Test::pair"))
     }
 }
 

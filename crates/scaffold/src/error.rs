@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// Why no test was written. Each message says what to do.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum Error {
+pub enum NewTestError {
     /// The type name that the user gave is not a valid Rust path.
     #[error("`{0}` is not the name of a type. Write `Queue` or `crate_name::module::Queue`, without generic arguments")]
     InvalidName(String),
@@ -85,16 +85,16 @@ pub enum Error {
     },
 }
 
-impl Error {
-    pub(crate) fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Error {
-        move |cause| Error::File {
+impl NewTestError {
+    pub(crate) fn file_error_mapper(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> NewTestError {
+        move |cause| NewTestError::File {
             path: path.into(),
             cause,
         }
     }
 
-    pub(crate) fn command(command: &str, output: impl ToString) -> Error {
-        Error::Command {
+    pub(crate) fn command_failed(command: &str, output: impl ToString) -> NewTestError {
+        NewTestError::Command {
             command: command.into(),
             output: output.to_string().trim_end().into(),
         }

@@ -5,7 +5,7 @@
 #[path = "../examples/new_test.rs"]
 mod new_test_example;
 
-use deadheat_scaffold::{Error, NewTest, Options, new_test};
+use deadheat_scaffold::{NewTestError, NewTestOptions, WrittenTestSummary, generate_test_file};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,8 +44,8 @@ impl Workspace {
         workspace
     }
 
-    fn new_test(&self, package: Option<&str>, type_name: &str) -> Result<NewTest, Error> {
-        new_test(&Options {
+    fn new_test(&self, package: Option<&str>, type_name: &str) -> Result<WrittenTestSummary, NewTestError> {
+        generate_test_file(&NewTestOptions {
             type_name: type_name.into(),
             package: package.map(String::from),
             manifest_path: Some(self.0.path().join("Cargo.toml")),
@@ -81,7 +81,7 @@ fn contents(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 }
 
 /// White space and braces depend on whether rustfmt is installed.
-fn assert_has(test: &NewTest, parts: &[&str]) {
+fn assert_has(test: &WrittenTestSummary, parts: &[&str]) {
     let dense = |text: &str| text.replace([' ', '\n', '{', '}'], "");
     let text = fs::read_to_string(&test.file).unwrap();
     for part in parts {
@@ -89,7 +89,7 @@ fn assert_has(test: &NewTest, parts: &[&str]) {
     }
 }
 
-fn assert_lacks(test: &NewTest, parts: &[&str]) {
+fn assert_lacks(test: &WrittenTestSummary, parts: &[&str]) {
     let text = fs::read_to_string(&test.file).unwrap();
     for part in parts {
         assert!(!text.contains(part), "{part} is in\n{text}");
@@ -224,14 +224,14 @@ fn bad_input_changes_nothing() {
         assert_eq!(contents(workspace.0.path()), before, "{error}");
         error
     };
-    assert!(matches!(error(None, "Map"), Error::VirtualManifest(members) if members == ["app", "structures"]));
-    assert!(matches!(error(Some("lib"), "Map"), Error::UnknownPackage { .. }));
-    assert!(matches!(error(Some("app"), "Map<u8>"), Error::InvalidName(_)));
-    assert!(matches!(error(Some("app"), "Tree"), Error::UnknownType { .. }));
-    assert!(matches!(error(Some("app"), "Sender"), Error::AmbiguousType { paths, .. } if paths.len() == 2));
+    assert!(matches!(error(None, "Map"), NewTestError::VirtualManifest(members) if members == ["app", "structures"]));
+    assert!(matches!(error(Some("lib"), "Map"), NewTestError::UnknownPackage { .. }));
+    assert!(matches!(error(Some("app"), "Map<u8>"), NewTestError::InvalidName(_)));
+    assert!(matches!(error(Some("app"), "Tree"), NewTestError::UnknownType { .. }));
+    assert!(matches!(error(Some("app"), "Sender"), NewTestError::AmbiguousType { paths, .. } if paths.len() == 2));
     assert!(matches!(
         error(Some("app"), "structures::other::Sender"),
-        Error::NoConstructor(_)
+        NewTestError::NoConstructor(_)
     ));
-    assert!(matches!(error(Some("app"), "Inert"), Error::NoOperations(_)));
+    assert!(matches!(error(Some("app"), "Inert"), NewTestError::NoOperations(_)));
 }

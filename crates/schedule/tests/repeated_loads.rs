@@ -1,6 +1,8 @@
 //! Loads that are accounted for afterwards leave the spin detector and the policy as they would be after each in turn.
 
-use deadheat_model::search::{Edge, Occurrence, Prefix, Reversals, Slice, SliceEnd};
+use deadheat_model::search::{
+    Prefix, Reversals, ScheduleTimeSlice, SyncConflictEdge, SyncOperationInstance, TimeSliceEndReason,
+};
 use deadheat_model::{Access, ByteRange, Operation, SiteId, SiteKind, ThreadId};
 use deadheat_schedule::{AnyPolicy, Cause, Enabled, Kind, Policy, Question, RacingPair, SPIN_ROUNDS};
 use deadheat_schedule::{Deviation, Search, SpinDetector};
@@ -31,7 +33,7 @@ fn load(thread: ThreadId) -> Operation {
 }
 
 /// The thread that executes each of `steps` loads of two threads, and the slices that the search records.
-fn schedule(mut policy: AnyPolicy, steps: usize, in_batches: bool) -> (Vec<ThreadId>, Option<Vec<Slice>>) {
+fn schedule(mut policy: AnyPolicy, steps: usize, in_batches: bool) -> (Vec<ThreadId>, Option<Vec<ScheduleTimeSlice>>) {
     let (mut running, mut executed) = (ThreadId::MAIN, Vec::new());
     while executed.len() < steps {
         let (step, next) = (executed.len() as u64, load(running));
@@ -66,7 +68,7 @@ fn schedule(mut policy: AnyPolicy, steps: usize, in_batches: bool) -> (Vec<Threa
             executed.extend(std::iter::repeat_n(running, count));
         }
     }
-    (executed, policy.search().map(|search| search.finish().slices))
+    (executed, policy.search().map(|search| search.finish_recording().slices))
 }
 
 /// Slices of two threads in turn, each with this many operations. With `source`, the prefix ends at that one of thread 0.
@@ -74,14 +76,14 @@ fn prefix(lengths: &[u64], source: Option<u64>) -> Prefix {
     let mut points = [0; 2];
     let slices = lengths.iter().enumerate().map(|(n, length)| {
         points[n % 2] += length;
-        Slice {
+        ScheduleTimeSlice {
             thread: ThreadId(n as u32 % 2),
             until: points[n % 2],
-            end: SliceEnd::Preempted,
+            end: TimeSliceEndReason::Preempted,
         }
     });
-    let reverse = source.map(|point| Edge {
-        source: Occurrence {
+    let reverse = source.map(|point| SyncConflictEdge {
+        source: SyncOperationInstance {
             thread: ThreadId(0),
             point,
             location: LOCATION,
@@ -102,14 +104,14 @@ proptest! {
         let (mut each, mut batched, mut loads) = (SpinDetector::default(), SpinDetector::default(), Vec::new());
         for (kind, address, value, length) in runs {
             for _ in 0..length {
-                let spin = each.operation(kind, address, value);
-                if (loads.len() as u32) < batched.spare().min(batch) {
+                let spin = each.on_atomic_operation(kind, address, value);
+                if (loads.len() as u32) < batched.operations_until_spin_possible().min(batch) {
                     prop_assert_eq!(spin, None);
                     loads.push((kind, address, value));
                 } else {
-                    batched.passed(&std::mem::take(&mut loads), |load| *load);
-                    prop_assert_eq!(batched.operation(kind, address, value), spin);
-                    prop_assert_eq!((batched.spare(), batched.waited), (each.spare(), each.waited));
+                    batched.process_past_operations(&std::mem::take(&mut loads), |load| *load);
+                    prop_assert_eq!(batched.on_atomic_operation(kind, address, value), spin);
+                    prop_assert_eq!((batched.operations_until_spin_possible(), batched.waited), (each.operations_until_spin_possible(), each.waited));
                 }
             }
         }
@@ -155,7 +157,9 @@ fn a_loop_over_few_addresses_spins_and_a_walk_does_not() {
         (0..1000).find_map(|n| {
             Some((
                 n,
-                detector.operation(SiteKind::AtomicLoad, 8 + n % addresses, 0)?.address,
+                detector
+                    .on_atomic_operation(SiteKind::AtomicLoad, 8 + n % addresses, 0)?
+                    .address,
             ))
         })
     };
@@ -168,9 +172,9 @@ fn a_loop_over_few_addresses_spins_and_a_walk_does_not() {
 fn advances(operations: &[(SiteKind, u64, u64)]) -> bool {
     let mut detector = SpinDetector::default();
     for (kind, address, value) in operations {
-        detector.operation(*kind, *address, *value);
+        detector.on_atomic_operation(*kind, *address, *value);
     }
-    detector.advanced
+    detector.made_progress
 }
 
 #[test]
@@ -201,7 +205,8 @@ fn an_update_amid_a_wide_scan_is_an_advance_in_a_batch_too() {
     let scan = Vec::from_iter((1..=8).map(|slot| (SiteKind::AtomicLoad, 8 * slot, 0)));
     let up_to_update = [&scan[..], &[(SiteKind::AtomicUpdate, 8, 0)]].concat();
     assert!(advances(&up_to_update));
-    let in_batch = |operations: &[_]| SpinDetector::default().passed(operations, |operation| *operation);
+    let in_batch =
+        |operations: &[_]| SpinDetector::default().process_past_operations(operations, |operation| *operation);
     assert!(in_batch(&[&up_to_update[..], &scan].concat()));
     assert!(!in_batch(&scan));
 }
@@ -209,7 +214,7 @@ fn an_update_amid_a_wide_scan_is_an_advance_in_a_batch_too() {
 #[test]
 fn a_thread_that_has_often_waited_by_spinning_yields_sooner() {
     let mut detector = SpinDetector::default();
-    let mut until_spin = |value| (0..).find(|_| detector.operation(SiteKind::AtomicLoad, 8, value).is_some());
+    let mut until_spin = |value| (0..).find(|_| detector.on_atomic_operation(SiteKind::AtomicLoad, 8, value).is_some());
     let lengths: Vec<u32> = (0..20_000).filter_map(&mut until_spin).collect();
     assert_eq!([0, 8, 1024, 19_999].map(|turn| lengths[turn]), [128, 128, 64, 8]);
     // A spin that goes on is not reported more often than before.

@@ -45,20 +45,21 @@ pub struct SynchronisingCall {
     pub is_contended: bool,
 }
 
-/// The sampled uses of memory and locks in one process.
+/// A sample of one process's memory accesses and lock operations. It shows which code shares data between threads, for the report of
+/// concurrency coverage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharing {
     /// The sampled accesses and locking operations, with one entry for each stack.
-    pub uses: Vec<SampledUse>,
-    /// For each sampled address, which entries of `uses` touched it. Equal states are listed once.
-    pub states: Vec<SharedState>,
+    pub uses: Vec<SampledAccessesFromStack>,
+    /// For each sampled address, which entries of `uses` touched it. Addresses with equal sets are listed once.
+    pub states: Vec<SampledAddressUsage>,
     /// The number of samples that were dropped because the table of addresses was full.
     pub dropped: u64,
 }
 
-/// The accesses or locking operations that were made from one stack.
+/// The sampled memory accesses or locking operations that were made from one call stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SampledUse {
+pub struct SampledAccessesFromStack {
     /// The call stack from which the operations were made.
     pub stack: Stack,
     /// Whether the stack begins with the address of an instrumented access, and not with a return address.
@@ -71,9 +72,9 @@ pub struct SampledUse {
     pub threads: Vec<(u8, u64)>,
 }
 
-/// Which stacks have used one variable or lock, and whether several threads did.
+/// The call stacks that have used one variable or lock, and whether several threads did.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct SharedState {
+pub struct SampledAddressUsage {
     /// The stacks that used the variable or lock, as indices into [`Sharing::uses`].
     pub uses: BTreeSet<u32>,
     /// Whether more than one thread has used the variable or lock.

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 /// How an argument of `printf` is passed and used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Argument {
+pub enum PrintfArgumentKind {
     /// An integer, or a pointer that is not dereferenced.
     Integer,
     /// A `double`.
@@ -12,12 +12,12 @@ pub enum Argument {
     /// A `long double`.
     LongDouble,
     /// A string, with the limit on the characters that are printed.
-    String(Precision),
+    String(PrintfStringPrecision),
 }
 
 /// The maximum number of characters that `printf` prints of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Precision {
+pub enum PrintfStringPrecision {
     /// The whole string is printed.
     Unlimited,
     /// At most this many characters are printed, as with `%.12s`.
@@ -26,8 +26,9 @@ pub enum Precision {
     Previous,
 }
 
-/// The arguments that a format takes. The list ends at a conversion that is not standard, or that names its argument by a number.
-pub fn arguments(mut format: &[u8]) -> impl Iterator<Item = Argument> {
+/// The kinds of the arguments that a `printf` format takes. The list ends at a conversion that is not standard, or that names its argument
+/// by a number.
+pub fn printf_argument_kinds(mut format: &[u8]) -> impl Iterator<Item = PrintfArgumentKind> {
     let conversions = core::iter::from_fn(move || {
         let rest = &format[format.iter().position(|byte| *byte == b'%')? + 1..];
         let is_modifier = |byte: &&u8| b"0123456789-+ #'.*hljztLq".contains(byte);
@@ -36,27 +37,27 @@ pub fn arguments(mut format: &[u8]) -> impl Iterator<Item = Argument> {
         format = rest;
         let argument = match letter {
             b'%' | b'm' => None,
-            b's' if !modifiers.contains(&b'l') => Some(Argument::String(precision(modifiers))),
-            _ if b"diouxXcspn".contains(letter) => Some(Argument::Integer),
+            b's' if !modifiers.contains(&b'l') => Some(PrintfArgumentKind::String(parse_string_precision(modifiers))),
+            _ if b"diouxXcspn".contains(letter) => Some(PrintfArgumentKind::Integer),
             _ if !b"eEfFgGaA".contains(letter) => return None,
-            _ if modifiers.contains(&b'L') => Some(Argument::LongDouble),
-            _ => Some(Argument::Double),
+            _ if modifiers.contains(&b'L') => Some(PrintfArgumentKind::LongDouble),
+            _ => Some(PrintfArgumentKind::Double),
         };
         let stars = modifiers.iter().filter(|byte| **byte == b'*');
-        Some(stars.map(|_| Argument::Integer).chain(argument))
+        Some(stars.map(|_| PrintfArgumentKind::Integer).chain(argument))
     });
     conversions.fuse().flatten()
 }
 
-fn precision(modifiers: &[u8]) -> Precision {
+fn parse_string_precision(modifiers: &[u8]) -> PrintfStringPrecision {
     let Some(dot) = modifiers.iter().position(|byte| *byte == b'.') else {
-        return Precision::Unlimited;
+        return PrintfStringPrecision::Unlimited;
     };
     let digits = modifiers[dot + 1..].iter().take_while(|byte| byte.is_ascii_digit());
     let append = |number: u32, digit: &u8| number.saturating_mul(10).saturating_add((digit - b'0').into());
     match modifiers.get(dot + 1) {
-        Some(b'*') => Precision::Previous,
-        _ => Precision::Fixed(digits.fold(0, append)),
+        Some(b'*') => PrintfStringPrecision::Previous,
+        _ => PrintfStringPrecision::Fixed(digits.fold(0, append)),
     }
 }
 
@@ -95,12 +96,12 @@ pub fn scanned_sizes(mut format: &[u8]) -> Vec<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Argument::*, Precision::*, arguments, scanned_sizes};
+    use super::{PrintfArgumentKind::*, PrintfStringPrecision::*, printf_argument_kinds, scanned_sizes};
     use alloc::vec::Vec;
 
     #[test]
     fn each_conversion_takes_its_arguments() {
-        let of = |format: &str| Vec::from_iter(arguments(format.as_bytes()));
+        let of = |format: &str| Vec::from_iter(printf_argument_kinds(format.as_bytes()));
         assert_eq!(of("100%% %m %-8s %5.2f"), [String(Unlimited), Double]);
         assert_eq!(
             of("%*.*s %.12s"),

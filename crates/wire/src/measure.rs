@@ -1,24 +1,28 @@
 //! The rules by which the runtime finds the bytes that a library call accesses.
 //!
-//! An instrumented call has a pointer, a rule and one operand. The runtime applies the rule only while the call's site is enabled, so a
-//! native run pays nothing. A rule gives only bytes that the call is sure to access, since each of them can prove a race.
+//! An instrumented call has a pointer, a rule and one 64-bit operand. The runtime applies the rule only while the call's instrumentation is
+//! enabled, so a native run pays nothing. A rule gives only bytes that the call is sure to access, since each of them can prove a race.
 
-/// The bit at which a count begins in an operand that also holds an address.
-pub const COUNT_SHIFT: u32 = 48;
-/// The count of a [`Measure::Compared`] that has no limit.
-pub const NO_LIMIT: u64 = (1 << (64 - COUNT_SHIFT)) - 1;
-/// The bit at which the limit begins in the operand of a search for a byte.
-pub const LIMIT_SHIFT: u32 = 8;
-/// The largest length limit that fits in the operand of a search for a byte.
-pub const MAX_LIMIT: u64 = u64::MAX >> LIMIT_SHIFT;
+/// An instrumented library call passes one 64-bit operand from which the runtime computes the accessed bytes. If that operand holds both an
+/// address and a count, the count begins at this bit.
+pub const COUNT_ABOVE_ADDRESS_SHIFT: u32 = 48;
+/// The count in the operand of a [`Measure::Compared`] which means that the string comparison has no length limit, as in `strcmp`.
+pub const UNLIMITED_COMPARE_LENGTH: u64 = (1 << (64 - COUNT_ABOVE_ADDRESS_SHIFT)) - 1;
+/// The operand of an instrumented call that searches for a byte, such as `memchr`, holds that byte and a length limit. The limit begins at
+/// this bit.
+pub const BYTE_SEARCH_LIMIT_SHIFT: u32 = 8;
+/// The largest length limit that fits in the 64-bit operand of an instrumented call that searches for a byte, such as `memchr`.
+pub const MAX_BYTE_SEARCH_LENGTH: u64 = u64::MAX >> BYTE_SEARCH_LIMIT_SHIFT;
 
 /// The flag in the operand of a [`Measure::Number`] which says that the number may have a decimal point.
 pub const FRACTION: u64 = 1 << 32;
 
-/// The operand of the stream rules for libstdc++: the offset of a stream's buffer pointer (high half), and of the buffer's put pointer.
-pub const STREAM_OF_LIBSTDCXX: u64 = 232 << 32 | 40;
-/// The operand of the stream rules for libc++: the offset of a stream's buffer pointer (high half), and of the buffer's put pointer.
-pub const STREAM_OF_LIBCXX: u64 = 40 << 32 | 48;
+/// Where libstdc++ keeps the state that output to a C++ stream changes: the offset of a stream's buffer pointer (high half), and of the
+/// buffer's put pointer (low half). It is the operand of instrumented stream calls.
+pub const LIBSTDCXX_STREAM_OFFSETS: u64 = 232 << 32 | 40;
+/// Where libc++ keeps the state that output to a C++ stream changes: the offset of a stream's buffer pointer (high half), and of the
+/// buffer's put pointer (low half). It is the operand of instrumented stream calls.
+pub const LIBCXX_STREAM_OFFSETS: u64 = 40 << 32 | 48;
 
 macro_rules! measures {
     ($($(#[$doc:meta])* $name:ident,)*) => {
@@ -30,7 +34,7 @@ macro_rules! measures {
         }
 
         impl Measure {
-            /// The rule with this number.
+            /// The rule for finding a call's accessed bytes that has this number in object files.
             pub fn numbered(number: u32) -> Option<Measure> {
                 [$(Measure::$name),*].get(number as usize).copied()
             }
@@ -39,45 +43,47 @@ macro_rules! measures {
 }
 
 measures! {
-    /// A string up to its first difference from another. The operand holds the other string's address, and a length limit as its count.
+    /// The call reads a string up to its first difference from another, as `strcmp` does. The operand holds the other string's address, and
+    /// a length limit as its count.
     Compared,
     /// Like `Compared`, but ignoring the case of letters.
     ComparedIgnoringCase,
-    /// Memory up to the first occurrence of a byte. The operand holds that byte and a length limit.
+    /// The call reads memory up to the first occurrence of a byte, as `memchr` does. The operand holds that byte and a length limit.
     UntilByte,
     /// Like `UntilByte`, but the string's terminating NUL also ends the search.
     StringUntilByte,
-    /// A string up to its first character that is not in the set at the operand.
+    /// The call reads a string up to its first character that is not in a set, as `strspn` does. The operand is the address of the set.
     Span,
-    /// A string up to its first character that is in the set at the operand.
+    /// The call reads a string up to its first character that is in a set, as `strcspn` does. The operand is the address of the set.
     ComplementSpan,
-    /// The delimiter after a string's first token. The set of delimiters is at the operand.
+    /// The call accesses the delimiter after a string's first token, as `strtok` does. The operand is the address of the set of delimiters.
     TokenEnd,
-    /// A string up to the end of the first occurrence of the string at the operand.
+    /// The call reads a string up to the end of the first occurrence of a substring, as `strstr` does. The operand is the address of the
+    /// substring.
     UntilSubstring,
     /// Like `UntilSubstring`, but ignoring the case of letters.
     UntilSubstringIgnoringCase,
-    /// The text of a number, and the character after it. The operand is the base.
+    /// The call reads the text of a number and the character after it, as `strtol` does. The operand is the base.
     Number,
-    /// A wide string with its terminator.
+    /// The call accesses a wide string, including its terminator.
     WideString,
-    /// The buffers of an array of `iovec`, up to as many bytes as a descriptor accepts now. The operand holds the descriptor above the
-    /// count.
+    /// The call reads the buffers of an array of `iovec`, as `writev` does, up to as many bytes as the file descriptor accepts now. The
+    /// operand holds the descriptor above the count.
     Gathered,
     /// Like `Gathered`, for the buffers of a `msghdr`.
     GatheredMessage,
-    /// The buffers of an array of `iovec` that have received as many bytes as the operand says.
+    /// The call has filled the buffers of an array of `iovec`, as `readv` does, with as many bytes as the operand says.
     Scattered,
     /// Like `Scattered`, for the buffers of a `msghdr`. If the call had `MSG_TRUNC`, the operand holds the descriptor plus 1 above the
     /// count.
     ScatteredMessage,
     /// The bytes that a call has received into a single buffer. The operand is as for `ScatteredMessage`.
     Received,
-    /// The strings of a `va_list` that the format at the operand prints.
+    /// The call reads those strings of a `va_list` that a `printf` format prints. The operand is the address of the format.
     FormatStrings,
     /// An argument of `printf`, if it is printed as a string. The operand has the address of the format, and the argument's number as its count.
     FormatArgument,
-    /// The results in an array of `pollfd`, whose length is the operand.
+    /// The call writes the result fields in an array of `pollfd`, whose length is the operand.
     PollResults,
     /// The put pointer of a C++ stream's buffer, if that is a `stringbuf` or a `filebuf`. Those have no lock.
     StreamBuffer,
@@ -87,6 +93,7 @@ measures! {
     TreeSuccessor,
     /// The links that libstdc++ follows from a node of a `map` or a `set` to the previous node.
     TreePredecessor,
-    /// The links that an insertion below a node changes. The operand has the address of the tree's header, and a count of 1 for the left side.
+    /// The links that an insertion below a node of a `map` or a `set` changes. The operand has the address of the tree's header, and a
+    /// count of 1 for the left side.
     TreeInsertion,
 }

@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 /// The file name of the program that runs an interpreter under deadheat's control.
 pub const LAUNCHER: &str = "deadheat-python";
-/// The prefix of the last argument of a pytest run, which selects the test. The tool moves its value into the plan, so that all tests share
-/// one start-up.
+/// The prefix of the last argument of a pytest run, which selects the test. The tool moves its value into the run's plan (the settings that
+/// the runtime reads), so that all tests can share one start-up of the interpreter.
 pub const TEST_OPTION: &str = "--deadheat-test=";
 /// The name by which messages to the user refer to the interpreter.
-pub const INTERPRETER: &str = "the Python interpreter";
+pub const INTERPRETER_DISPLAY_NAME: &str = "the Python interpreter";
 
 /// The bit that marks an entry of a stack as a label for a Python line or type. No code address has this bit.
-pub const LABEL: u64 = 1 << 62;
+pub const PYTHON_STACK_ENTRY_BIT: u64 = 1 << 62;
 
 /// The meaning of a label: an entry of a stack that stands for something in Python, and not for a code address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,9 +38,10 @@ pub enum Label {
         /// The size of the type's C structure.
         size: u64,
     },
-    /// The global interpreter lock. The key of this label is the lock's address.
+    /// Names the global interpreter lock. The key under which this label is recorded is the lock's address.
     Gil,
-    /// The memory layout. The key of this label is a hash of the addresses of the objects that were created before the first thread.
+    /// Identifies the interpreter's memory layout. The key under which this label is recorded is a hash of the addresses of the objects
+    /// that were created before the first thread.
     Layout,
 }
 
@@ -52,7 +53,7 @@ pub fn selection(node: &[u8]) -> (u32, Vec<Option<u8>>) {
     )
 }
 
-/// The node id of the test that a plan's values select.
+/// The node id of the pytest test that the input values of a run's plan select, if any.
 pub fn selected(values: &Values) -> Option<Vec<u8>> {
     let (_, bytes) = values
         .iter()

@@ -10,15 +10,17 @@ use alloc::vec;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// A plan's values for input that is in no file: the number of each input source, and its bytes (`None` leaves a byte unchanged).
+/// The program inputs in a run's plan that come from no file: the number of each input source, and its bytes (`None` leaves a byte
+/// unchanged).
 pub type Values = Vec<(u32, Vec<Option<u8>>)>;
 
 /// A message from a generated test to the tool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// The test has begun, and this is its description. If the plan has a request, only the test that the request is for sends this.
+    /// The generated test has begun, and this is its description. If the run's plan has a request for one test, only that test sends this
+    /// message.
     Description(String),
-    /// A step of an execution.
+    /// One event in the execution of a generated test, such as the return of a call.
     Note {
         /// The kind of event, as `deadheat_api::protocol` defines it.
         kind: u8,
@@ -31,16 +33,16 @@ pub enum Message {
     },
 }
 
-/// The plan values that pass `request` to the generated test with the number `test`.
-pub fn values(test: u32, request: &str) -> Values {
+/// The input values for a run's plan that pass the text `request` to the generated test with the number `test`.
+pub fn encode_test_request(test: u32, request: &str) -> Values {
     vec![(
         source::number(source::SCENARIO, test),
         request.bytes().map(Some).collect(),
     )]
 }
 
-/// The number of the test for which the values have a request, and that request.
-pub fn request(values: &[(u32, Vec<Option<u8>>)]) -> Option<(u32, String)> {
+/// Extracts the request for a generated test from the input values of a run's plan. Returns the number of that test and the request's text.
+pub fn decode_test_request(values: &[(u32, Vec<Option<u8>>)]) -> Option<(u32, String)> {
     let (number, bytes) = values
         .iter()
         .find(|(number, _)| source::split(*number).0 == source::SCENARIO)?;
@@ -55,8 +57,8 @@ pub fn without_harness_thread(mut values: Values) -> Values {
     values
 }
 
-/// Whether the values are from [`without_harness_thread`].
-pub fn refuses_first_thread(values: &[(u32, Vec<Option<u8>>)]) -> bool {
+/// Whether the input values of a run's plan tell the runtime to refuse to create the first thread, as set by [`without_harness_thread`].
+pub fn is_harness_thread_disabled(values: &[(u32, Vec<Option<u8>>)]) -> bool {
     values
         .iter()
         .any(|(number, _)| source::split(*number).0 == source::NO_HARNESS_THREAD)

@@ -1,7 +1,7 @@
 //! Where uninstrumented code lies in a linked file.
 //!
-//! Each linked module has a block of zeros, which the driver fills after linking. The runtime reads it to notice when a
-//! thread enters that code. A block that was not filled says nothing.
+//! Each linked module has a block of zeros, which the compiler driver fills after linking with the address ranges of that code. The runtime
+//! reads it to notice when a thread enters uninstrumented code. A block that was not filled gives no information.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 pub const SECTION: &str = "dh_unseen";
 /// The size in bytes of the block that lists a module's uninstrumented code.
 pub const SIZE: usize = 8192;
-/// The first byte of a block that the compiler driver has filled in. An unfilled block is all zeros.
-const FILLED: u8 = 1;
+/// The first byte of the block that lists a module's uninstrumented code, once the compiler driver has filled it in. An unfilled block is
+/// all zeros.
+const REGION_LIST_WRITTEN_MARKER: u8 = 1;
 
 /// The uninstrumented code of one object or archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +27,9 @@ pub struct Region {
 
 /// The compact encoding of a `Region`: each range is stored as its distance from the end of the previous one, and its length.
 #[derive(Serialize, Deserialize)]
-struct Packed(String, Vec<(u64, u64)>);
+struct DeltaEncodedCodeRanges(String, Vec<(u64, u64)>);
 
-/// Encodes the regions as the leading bytes of the `dh_unseen` block. Returns `None` if they do not fit.
+/// Encodes the regions of uninstrumented code as the leading bytes of the `dh_unseen` section. Returns `None` if they do not fit.
 pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
     let pack = |region: &Region| {
         let mut end = 0;
@@ -37,17 +38,18 @@ pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
             Some((gap, range.end - range.start))
         };
         let ranges: Option<_> = region.ranges.iter().map(&mut relative).collect();
-        Some(Packed(region.name.clone(), ranges?))
+        Some(DeltaEncodedCodeRanges(region.name.clone(), ranges?))
     };
-    let packed: Vec<Packed> = regions.iter().map(pack).collect::<Option<_>>()?;
-    let bytes = postcard::to_vec(&(FILLED, packed)).ok()?;
+    let packed: Vec<DeltaEncodedCodeRanges> = regions.iter().map(pack).collect::<Option<_>>()?;
+    let bytes = postcard::to_vec(&(REGION_LIST_WRITTEN_MARKER, packed)).ok()?;
     (bytes.len() <= SIZE).then_some(bytes)
 }
 
 /// Decodes the regions of uninstrumented code from a `dh_unseen` block. Returns `None` if the block was not filled in.
 pub fn decode(block: &[u8]) -> Option<Vec<Region>> {
-    let packed: Vec<Packed> = postcard::from_bytes(block.strip_prefix(&[FILLED])?).ok()?;
-    let unpack = |Packed(name, ranges): Packed| {
+    let packed: Vec<DeltaEncodedCodeRanges> =
+        postcard::from_bytes(block.strip_prefix(&[REGION_LIST_WRITTEN_MARKER])?).ok()?;
+    let unpack = |DeltaEncodedCodeRanges(name, ranges): DeltaEncodedCodeRanges| {
         let mut end = 0u64;
         let mut absolute = |(gap, len): (u64, u64)| {
             let start = end.checked_add(gap)?;

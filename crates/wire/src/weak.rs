@@ -1,19 +1,20 @@
-//! What a plan says about stale reads, and what a run records of them.
+//! The weak-memory part of a run's plan (its settings), which says which atomic loads read stale values, and what the run records of them.
 
 use crate::record::Stack;
 use alloc::vec::Vec;
-use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
+use deadheat_model::weak::{AtomicAction, MemoryModel, WeakBehaviourChoice};
 use deadheat_model::{MemoryOrder, ThreadId};
 use serde::{Deserialize, Serialize};
 
 /// The weak-memory settings of a run: the memory model, and which loads read stale values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Weak {
+pub struct WeakMemorySettings {
     /// The memory model, which says what weak behaviour is allowed.
     pub model: MemoryModel,
     /// Which of the allowed weak behaviours the run takes.
     pub choices: Choices,
-    /// The operations with one of these [keys](AtomicOperation::keys) have these orderings instead of their own.
+    /// Overrides of memory orderings: an atomic operation whose call stack has one of these [hashes](AtomicOperation::stack_prefix_hashes) uses the
+    /// ordering beside it instead of its own.
     pub strengthened: Vec<(u64, MemoryOrder)>,
 }
 
@@ -27,8 +28,9 @@ pub enum Choices {
         /// The probability of a stale read, in units of 1/1024.
         chance: u32,
     },
-    /// The listed choices are made, as far as the memory model allows them. Such a run records stacks.
-    Listed(Vec<Choice>),
+    /// The run makes exactly these stale reads and other weak-memory choices, as far as the memory model allows them. Such a run records
+    /// call stacks.
+    Listed(Vec<WeakBehaviourChoice>),
     /// Of a thread's loads that may be stale, the n-th reads the oldest allowed store if bit `n % 8` is set, and otherwise the newest.
     Pattern(u8),
     /// Loads are stale where the plan's script for the exhaustive search requires it.
@@ -37,7 +39,7 @@ pub enum Choices {
 
 impl AtomicOperation {
     /// The hashes that identify an operation with this stack: one of the innermost frame, one of the two innermost frames, and so on.
-    pub fn keys(stack: &[u64]) -> impl Iterator<Item = u64> {
+    pub fn stack_prefix_hashes(stack: &[u64]) -> impl Iterator<Item = u64> {
         stack.iter().scan(0u64, |hash, frame| {
             *hash = (hash.rotate_left(29) ^ frame).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             Some(*hash)
@@ -64,7 +66,7 @@ pub struct AtomicOperation {
 
 /// One weak-memory effect: a stale read, a store that is ordered before the newest one, or a spurious failure of a compare-exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StaleRead {
+pub struct WeakMemoryEffect {
     /// The load, store or compare-exchange that had the weak behaviour.
     pub load: AtomicOperation,
     /// The first store that the operation did not see. `None` for a spurious failure.
@@ -81,11 +83,12 @@ pub struct WeakRun {
     /// The number of loads that could have been stale, plus that of weak compare-exchanges.
     pub opportunities: u64,
     /// The weak-memory choices that the run made.
-    pub choices: Vec<Choice>,
+    pub choices: Vec<WeakBehaviourChoice>,
     /// Whether all weak behaviour of the run can happen on x86-64.
     pub on_x86: bool,
-    /// The details of each choice, if the plan gave the choices as a list.
-    pub reads: Vec<StaleRead>,
+    /// The details of each weak-memory effect, such as a stale read. They are recorded only if the run's plan listed the effects to
+    /// produce.
+    pub reads: Vec<WeakMemoryEffect>,
     /// The atomic operations up to the last entry of `reads`, oldest first, as far as they were kept.
     pub operations: Vec<AtomicOperation>,
 }

@@ -4,33 +4,33 @@
 //! process id, or a negative number. The worker is a sibling of the server. The worker of a checkpoint (a server that has already run the
 //! program's start-up) keeps its command and its files.
 //!
-//! All runs of a worker use the directory of that request. Both sides map the file [`MAILBOX_FILE`] there. It begins with a [`Mailbox`],
-//! and has the command at [`COMMAND_AT`] and the plan at [`PLAN_AT`]. A command is the path of the standard input, and then the strings
+//! All runs of a worker use the directory of that request. Both sides map the file [`MAILBOX_FILE_NAME`] there. It begins with a [`WorkerMailbox`],
+//! and has the command at [`MAILBOX_COMMAND_OFFSET`] and the plan at [`MAILBOX_PLAN_OFFSET`]. A command is the path of the standard input, and then the strings
 //! that a server gets.
 
 use core::sync::atomic::{AtomicU32, AtomicU64};
 
 /// The name of the file that the tool and a worker both map to exchange requests and answers.
-pub const MAILBOX_FILE: &str = "mailbox";
-/// The offset of the command in the mailbox file.
-pub const COMMAND_AT: usize = 4096;
-/// The offset of the plan in the mailbox file.
-pub const PLAN_AT: usize = 1 << 20;
+pub const MAILBOX_FILE_NAME: &str = "mailbox";
+/// The byte offset of the program's command line in the mailbox file, which the tool and a worker process share.
+pub const MAILBOX_COMMAND_OFFSET: usize = 4096;
+/// The byte offset of the run's plan (its settings for the runtime) in the mailbox file, which the tool and a worker process share.
+pub const MAILBOX_PLAN_OFFSET: usize = 1 << 20;
 
 /// The shared fields through which the tool and a worker exchange requests and answers. Each side writes only while `turn` names it.
 #[derive(Debug)]
 #[repr(C)]
-pub struct Mailbox {
-    /// A futex with the value [`WORKERS_TURN`] or [`TOOLS_TURN`].
+pub struct WorkerMailbox {
+    /// A futex that says which side may write to the shared mailbox now: [`MAILBOX_OWNED_BY_WORKER`] or [`MAILBOX_OWNED_BY_TOOL`].
     pub turn: AtomicU32,
-    /// The flags of the request, and then those of the answer.
+    /// The flags of the tool's request. The worker replaces them with the flags of its answer.
     pub flags: AtomicU32,
     /// Runs with the same key have the same start-up, and may begin from a snapshot taken at its end. With key 0, a run begins at the start
     /// of the program.
-    pub key: AtomicU64,
-    /// Runs with the same shared key differ only in their arguments until `main`, and may begin from a snapshot taken there. 0 disables
+    pub snapshot_key: AtomicU64,
+    /// Runs with the same value here differ only in their arguments until `main`, and may begin from a snapshot taken there. 0 disables
     /// this.
-    pub shared_key: AtomicU64,
+    pub pre_main_snapshot_key: AtomicU64,
     /// The length in bytes of the command in the mailbox file.
     pub command_len: AtomicU32,
     /// The length in bytes of the plan in the mailbox file.
@@ -39,39 +39,42 @@ pub struct Mailbox {
     pub result: AtomicU64,
 }
 
-/// The value of `Mailbox::turn` while the worker is starting or handling a request.
-pub const WORKERS_TURN: u32 = 0;
-/// The value of `Mailbox::turn` once the worker has answered.
-pub const TOOLS_TURN: u32 = 1;
+/// The value of `WorkerMailbox::turn` while the worker is starting or handling a request.
+pub const MAILBOX_OWNED_BY_WORKER: u32 = 0;
+/// The value of `WorkerMailbox::turn` once the worker has answered.
+pub const MAILBOX_OWNED_BY_TOOL: u32 = 1;
 
-/// The flags of a request.
+/// The flags with which the tool requests a run from a worker process.
 pub mod request {
-    /// The command differs from that of the last request.
-    pub const NEW_COMMAND: u32 = 1;
-    /// All memory is to be compared with the snapshot before the run.
-    pub const CHECK: u32 = 2;
+    /// A request flag: the command line differs from that of the last request.
+    pub const COMMAND_CHANGED: u32 = 1;
+    /// A request flag: before the run, the worker is to compare all its memory with the snapshot from which it was restored.
+    pub const VERIFY_RESTORED_MEMORY: u32 = 2;
     /// Set before the worker starts: the worker will make only one run, so it need not save its memory.
-    pub const ONE_RUN: u32 = 4;
-    /// A fresh overlay may have been mounted on the working directory since the last request.
-    pub const NEW_FILES: u32 = 8;
+    pub const SINGLE_RUN_ONLY: u32 = 4;
+    /// A request flag: a fresh overlay file system may have been mounted on the working directory since the last request.
+    pub const OVERLAY_MAY_BE_REMOUNTED: u32 = 8;
 }
 
-/// The flags of an answer.
+/// The flags with which a worker process answers the request for a run.
 pub mod answer {
     /// The worker exits after this answer.
-    pub const SPENT: u32 = 1;
+    pub const WORKER_WILL_EXIT: u32 = 1;
     /// The run may have changed files or used the network.
-    pub const OUTSIDE: u32 = 2;
-    /// The start-up left state that no snapshot can hold. In a worker's first answer: the system allows no snapshots at all.
-    pub const NO_SNAPSHOT: u32 = 4;
-    /// The run has no result, because its request had a snapshot key but the program never reached the end of its start-up.
-    pub const NO_START_UP: u32 = 8;
-    /// The run was abandoned, because it needs a process of its own. `Mailbox::result` holds the number of a system call.
-    pub const ABANDONED: u32 = 16;
-    /// The comparison of memory with the snapshot has found a difference. `Mailbox::result` holds its address.
-    pub const DIFFERS: u32 = 32;
+    pub const MAY_HAVE_EXTERNAL_EFFECTS: u32 = 2;
+    /// An answer flag: the program's start-up left state that no memory snapshot can hold. In a worker's first answer, it means that the
+    /// system allows no snapshots at all.
+    pub const SNAPSHOT_IMPOSSIBLE: u32 = 4;
+    /// An answer flag: the run has no result, because its request asked for a snapshot at the end of the program's start-up, but the
+    /// program never got there.
+    pub const START_UP_NEVER_FINISHED: u32 = 8;
+    /// The run was abandoned, because it needs a process of its own. `WorkerMailbox::result` holds the number of a system call.
+    pub const RUN_NEEDS_OWN_PROCESS: u32 = 16;
+    /// The comparison of memory with the snapshot has found a difference. `WorkerMailbox::result` holds its address.
+    pub const MEMORY_DIFFERS_FROM_SNAPSHOT: u32 = 32;
     /// The system does not support runs in place, in which one process restores its memory between runs.
-    pub const UNSUPPORTED: u32 = 64;
-    /// The run was abandoned, perhaps because it has used its arguments before `main`. It may succeed without a shared key.
-    pub const NEEDS_ARGUMENTS: u32 = 128;
+    pub const PROCESS_REUSE_UNSUPPORTED: u32 = 64;
+    /// An answer flag: the run was abandoned, perhaps because the program used its arguments before `main`. It may succeed if it does not
+    /// share a snapshot with runs that have other arguments.
+    pub const MAY_NEED_ARGS_BEFORE_MAIN: u32 = 128;
 }

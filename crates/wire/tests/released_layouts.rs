@@ -32,13 +32,13 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 
 /// The `Debug` text of the fields that a plan had in its own layout.
 fn released_text(plan: &Plan) -> String {
-    let fourth = deadheat_wire::extension::Fourth::default();
+    let fourth = deadheat_wire::extension::PlanSettingsV27::default();
     assert_eq!(plan.extension.fourth, fourth);
     let text = format!("{plan:?}").replace(&format!(", fourth: {fourth:?}"), "");
     if plan.version >= 26 {
         return text;
     }
-    if plan.version >= released::FIRST_WITH_SECOND_EXTENSION {
+    if plan.version >= released::FIRST_VERSION_WITH_V25_SETTINGS {
         let third = deadheat_wire::extension::Third::default();
         assert_eq!(plan.extension.third, third);
         return text.replace(&format!(", third: {third:?}"), "");
@@ -115,7 +115,7 @@ fn the_current_runtime_refuses_earlier_layouts() {
 #[test]
 fn unreleased_and_future_layouts_are_refused() {
     let plan = released::decode_plan(&samples("plan")[0].0).unwrap();
-    for version in [released::OLDEST - 1, VERSION + 1] {
+    for version in [released::OLDEST_RELEASED_VERSION - 1, VERSION + 1] {
         let bytes = Plan {
             version,
             ..plan.clone()

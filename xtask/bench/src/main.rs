@@ -11,7 +11,7 @@ use xtask::{Outcome, build, dependencies, layout, process};
 fn main() -> std::process::ExitCode {
     xtask::main(|name, arguments| match name {
         "bench" => bench::run(arguments),
-        "cluster" => cluster::run(arguments),
+        "cluster" => cluster::run_cluster_subcommand(arguments),
         "figures" => figures::run(arguments),
         "real" => real::run(arguments),
         _ => Err("unknown command; `cargo xtask` lists them".into()),

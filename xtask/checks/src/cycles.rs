@@ -1,4 +1,4 @@
-//! Checks that no import cycle in a crate has more than [`MAX_FILES`] files.
+//! Checks that no import cycle in a crate has more than [`MAX_FILES_IN_IMPORT_CYCLE`] files.
 //!
 //! A file imports another if it has a path into that module, in a `use` or in its code. `mod` is no import.
 
@@ -8,15 +8,15 @@ use std::fs;
 use petgraph::graph::DiGraph;
 use regex_lite::Regex;
 
-use crate::layers::rust_files;
+use crate::layers::rust_files_below;
 use crate::layout;
 
-const MAX_FILES: usize = 8;
+const MAX_FILES_IN_IMPORT_CYCLE: usize = 8;
 
-type Module = Vec<String>;
+type RustModulePath = Vec<String>;
 
 /// Flattens a `use` tree, and appends to `paths` each imported name with its full path.
-fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
+fn flatten_use_tree(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
     let (mut depth, mut start) = (0, 0);
     for (at, character) in format!("{tree},").char_indices() {
         depth += i32::from(character == '{') - i32::from(character == '}');
@@ -25,7 +25,7 @@ fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
         }
         let part = tree[std::mem::replace(&mut start, at + 1)..at].trim();
         if let Some((head, group)) = part.split_once('{') {
-            expand(
+            flatten_use_tree(
                 &format!("{prefix}{head}"),
                 group.strip_suffix('}').unwrap_or(group),
                 paths,
@@ -41,23 +41,23 @@ fn expand(prefix: &str, tree: &str, paths: &mut Vec<(String, String)>) {
     }
 }
 
-/// The modules that the source of `own` imports, among the keys of `files`.
-pub fn imports(own: &Module, files: &BTreeMap<Module, String>) -> Vec<Module> {
+/// The modules that the module `own` imports, among those in `files`, which maps each module of the crate to its source text.
+pub fn imported_modules(own: &RustModulePath, files: &BTreeMap<RustModulePath, String>) -> Vec<RustModulePath> {
     let regex = |pattern| Regex::new(pattern).unwrap();
     let source = files[own].split("#[cfg(test)]\nmod tests {").next().unwrap();
     let source = regex(r"//.*|pub\(in [^)]*\)").replace_all(source, "");
     let uses = regex(r"\buse ([^;]*);");
     let mut used = Vec::new();
     uses.captures_iter(&source)
-        .for_each(|tree| expand("", &tree[1], &mut used));
+        .for_each(|tree| flatten_use_tree("", &tree[1], &mut used));
 
     let children = files
         .keys()
         .filter(|module| module.len() == own.len() + 1 && module.starts_with(own));
-    let mut names: BTreeMap<String, Module> = children
+    let mut names: BTreeMap<String, RustModulePath> = children
         .map(|child| (child[own.len()].clone(), child.clone()))
         .collect();
-    let resolve = |path: &str, names: &BTreeMap<String, Module>| {
+    let resolve = |path: &str, names: &BTreeMap<String, RustModulePath>| {
         let mut segments = path.split("::");
         let mut module = match segments.next()? {
             "crate" => Vec::new(),
@@ -86,7 +86,7 @@ pub fn imports(own: &Module, files: &BTreeMap<Module, String>) -> Vec<Module> {
             .find_iter(&code)
             .filter_map(|path| resolve(path.as_str(), &names)),
     );
-    let file = |path: Module| {
+    let file = |path: RustModulePath| {
         (1..=path.len())
             .rev()
             .map(|len| path[..len].to_vec())
@@ -95,20 +95,20 @@ pub fn imports(own: &Module, files: &BTreeMap<Module, String>) -> Vec<Module> {
     paths.into_iter().filter_map(file).collect()
 }
 
-fn largest_cycle(files: &BTreeMap<Module, String>) -> Vec<String> {
+fn largest_import_cycle(files: &BTreeMap<RustModulePath, String>) -> Vec<String> {
     let mut graph = DiGraph::<String, ()>::new();
     let nodes: BTreeMap<_, _> = files
         .keys()
         .map(|file| (file, graph.add_node(file.join("::"))))
         .collect();
     for (file, node) in &nodes {
-        graph.extend_with_edges(imports(file, files).iter().map(|other| (*node, nodes[other])));
+        graph.extend_with_edges(imported_modules(file, files).iter().map(|other| (*node, nodes[other])));
     }
     let largest = petgraph::algo::kosaraju_scc(&graph).into_iter().max_by_key(Vec::len);
     largest.unwrap().into_iter().map(|node| graph[node].clone()).collect()
 }
 
-pub fn module(path: &str) -> Module {
+pub fn module_path_of_file(path: &str) -> RustModulePath {
     let path = path.trim_end_matches(".rs").trim_end_matches("/mod");
     path.split('/').filter(|_| path != "lib").map(str::to_owned).collect()
 }
@@ -124,12 +124,12 @@ fn import_cycles_are_small() {
         .filter(|src| src.is_dir())
     {
         let read = |file: std::path::PathBuf| {
-            let own = module(file.strip_prefix(&src).unwrap().to_str().unwrap());
+            let own = module_path_of_file(file.strip_prefix(&src).unwrap().to_str().unwrap());
             (own, fs::read_to_string(&file).unwrap())
         };
-        let cycle = largest_cycle(&rust_files(&src).into_iter().map(read).collect());
+        let cycle = largest_import_cycle(&rust_files_below(&src).into_iter().map(read).collect());
         assert!(
-            cycle.len() <= MAX_FILES,
+            cycle.len() <= MAX_FILES_IN_IMPORT_CYCLE,
             "in {src:?}, these import each other: {cycle:?}"
         );
     }
@@ -145,7 +145,12 @@ fn every_kind_of_import_closes_a_cycle() {
             ("d.rs", "pub mod e;"),
             ("d/e.rs", last),
         ];
-        largest_cycle(&files.map(|(path, source)| (module(path), source.to_owned())).into()).len()
+        largest_import_cycle(
+            &files
+                .map(|(path, source)| (module_path_of_file(path), source.to_owned()))
+                .into(),
+        )
+        .len()
     };
     assert_eq!(size("/// See [`crate::a`].\nuse super::T;"), 1);
     assert_eq!(size("fn h() { super::super::a::f() }"), 4);

@@ -1,17 +1,18 @@
-//! Checks what ARCHITECTURE.md says about the ledger, the proofs and the searches.
+//! Checks the structural rules that ARCHITECTURE.md states for the code of `deadheat hunt`: which file stores suspected bugs (the ledger),
+//! which one makes proofs, and how searches are added.
 
 use regex_lite::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use crate::cycles::{imports, module};
-use crate::layers::rust_files;
+use crate::cycles::{imported_modules, module_path_of_file};
+use crate::layers::rust_files_below;
 use crate::layout;
 
-const HUNT: &str = "campaign/src/session/hunt";
+const HUNT_SOURCE_DIRECTORY: &str = "campaign/src/session/hunt";
 
 /// The code of the sources in these directories of `crates`, without comments and unit tests.
-fn sources(directories: &[&str]) -> BTreeMap<String, String> {
+fn non_test_code_by_file(directories: &[&str]) -> BTreeMap<String, String> {
     let root = layout::root().join("crates");
     let read = |file: std::path::PathBuf| {
         let source = fs::read_to_string(&file).unwrap();
@@ -22,34 +23,34 @@ fn sources(directories: &[&str]) -> BTreeMap<String, String> {
     };
     let files = directories
         .iter()
-        .flat_map(|directory| rust_files(&root.join(directory)));
+        .flat_map(|directory| rust_files_below(&root.join(directory)));
     files
         .map(read)
         .filter(|(name, _)| !name.ends_with("/simulated.rs"))
         .collect()
 }
 
-fn files_matching(directories: &[&str], pattern: &str) -> Vec<String> {
-    let (pattern, mut files) = (Regex::new(pattern).unwrap(), sources(directories));
+fn source_files_matching_regex(directories: &[&str], pattern: &str) -> Vec<String> {
+    let (pattern, mut files) = (Regex::new(pattern).unwrap(), non_test_code_by_file(directories));
     files.retain(|_, code| pattern.is_match(code));
     files.into_keys().collect()
 }
 
 #[test]
 fn one_file_makes_every_proof() {
-    let files = files_matching(&["campaign/src", "confirm/src"], r"(?m)[|=(] ?Proof \{|^ *Proof \{");
+    let files = source_files_matching_regex(&["campaign/src", "confirm/src"], r"(?m)[|=(] ?Proof \{|^ *Proof \{");
     assert_eq!(files, ["confirm/src/verdict/proof.rs"]);
 }
 
 #[test]
 fn only_the_ledger_stores_claims() {
-    let files = files_matching(&["campaign/src"], r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bClaim<.*,$");
-    assert_eq!(files, [format!("{HUNT}/ledger.rs")]);
+    let files = source_files_matching_regex(&["campaign/src"], r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bClaim<.*,$");
+    assert_eq!(files, [format!("{HUNT_SOURCE_DIRECTORY}/ledger.rs")]);
 }
 
 #[test]
 fn a_stage_holds_no_results() {
-    let stage = &sources(&["confirm/src"])["confirm/src/stage.rs"];
+    let stage = &non_test_code_by_file(&["confirm/src"])["confirm/src/stage.rs"];
     let fields = stage
         .split_once("pub struct Stage {")
         .unwrap()
@@ -60,13 +61,19 @@ fn a_stage_holds_no_results() {
     let results = Regex::new(r"\b(Log|Entries|Sign|Sighting|Example|Proof|Run|Outcome|BadEnd)\b").unwrap();
     assert_eq!(results.find(fields).map(|found| found.as_str()), None);
     let former = r"(struct|enum|type) (Subject|Trials|Judged|Found)\b";
-    assert_eq!(files_matching(&[HUNT, "confirm/src", "planner/src"], former), [""; 0]);
+    assert_eq!(
+        source_files_matching_regex(&[HUNT_SOURCE_DIRECTORY, "confirm/src", "planner/src"], former),
+        [""; 0]
+    );
 }
 
 #[test]
 fn no_type_of_the_hunt_has_methods_in_more_than_two_files() {
     let header = Regex::new(r"(?m)^impl(<[^>]*>)? (\w+ for )?(\w+)").unwrap();
-    let (mut homes, files) = (BTreeMap::<&str, BTreeSet<&str>>::new(), sources(&[HUNT]));
+    let (mut homes, files) = (
+        BTreeMap::<&str, BTreeSet<&str>>::new(),
+        non_test_code_by_file(&[HUNT_SOURCE_DIRECTORY]),
+    );
     for (file, code) in &files {
         for block in header.captures_iter(code) {
             homes.entry(block.get(3).unwrap().as_str()).or_default().insert(file);
@@ -80,11 +87,14 @@ fn no_type_of_the_hunt_has_methods_in_more_than_two_files() {
 #[test]
 fn the_files_of_the_hunt_import_only_those_after_them() {
     let root = layout::root().join("crates");
-    let overview = fs::read_to_string(root.join(format!("{HUNT}.rs"))).unwrap();
+    let overview = fs::read_to_string(root.join(format!("{HUNT_SOURCE_DIRECTORY}.rs"))).unwrap();
     let link = Regex::new(r"\[`(\w+)`\]").unwrap();
     let order = Vec::from_iter(link.captures_iter(&overview).map(|link| link[1].to_owned()));
-    let as_module = |(name, code): (String, String)| (module(&name["campaign/src/".len()..]), code);
-    let files: BTreeMap<_, _> = sources(&["campaign/src"]).into_iter().map(as_module).collect();
+    let as_module = |(name, code): (String, String)| (module_path_of_file(&name["campaign/src/".len()..]), code);
+    let files: BTreeMap<_, _> = non_test_code_by_file(&["campaign/src"])
+        .into_iter()
+        .map(as_module)
+        .collect();
     let place = |file: &[String]| match file {
         [session, hunt, name, ..] if session == "session" && hunt == "hunt" => Some(
             order
@@ -95,7 +105,7 @@ fn the_files_of_the_hunt_import_only_those_after_them() {
         _ => None,
     };
     for (file, own) in files.keys().filter_map(|file| Some((file, place(file)?))) {
-        let upwards = imports(file, &files)
+        let upwards = imported_modules(file, &files)
             .into_iter()
             .find(|other| place(other).is_some_and(|other| other < own));
         assert_eq!(upwards, None, "imported by {file:?}");
@@ -103,10 +113,13 @@ fn the_files_of_the_hunt_import_only_those_after_them() {
 }
 
 #[test]
-fn a_search_takes_one_file_and_one_line() {
+fn other_files_name_a_search_only_once() {
     // The planner asks the first two for the cost of runs, and hands the state of the third to a later hunt.
     let consulted = ["EdgeSearch", "Directed", "ExhaustiveSearch"];
-    let (files, header) = (sources(&["planner/src"]), Regex::new(r"impl Search for (\w+)").unwrap());
+    let (files, header) = (
+        non_test_code_by_file(&["planner/src"]),
+        Regex::new(r"impl Search for (\w+)").unwrap(),
+    );
     let mut count = 0;
     for (home, code) in &files {
         for search in header

@@ -10,19 +10,20 @@ use crate::layout;
 
 const LAYERED_CRATES: [&str; 5] = ["campaign", "confirm", "relay", "report", "runtime"];
 
-/// The layers that the comment of a `lib.rs` lists.
-fn layers(lib: &str) -> Vec<Vec<&str>> {
+/// Parses a crate's layers from the list in its `lib.rs` comment, top to bottom. A layer is a group of modules that may import only from
+/// itself and from lower layers.
+fn parse_module_layers(lib: &str) -> Vec<Vec<&str>> {
     let items = lib.lines().filter_map(|line| line.strip_prefix("//! - [`"));
     let names = items.filter_map(|item| Some(item.split_once("`]:")?.0));
     names.map(|names| names.split("`], [`").collect()).collect()
 }
 
-pub fn rust_files(directory: &Path) -> Vec<PathBuf> {
+pub fn rust_files_below(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            files.extend(rust_files(&path));
+            files.extend(rust_files_below(&path));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             files.push(path);
         }
@@ -32,7 +33,7 @@ pub fn rust_files(directory: &Path) -> Vec<PathBuf> {
 
 /// The first segment of each path that starts at the crate root, in a file `depth` modules below the root.
 /// It is empty for a group of imports that spans lines.
-fn imports(source: &str, depth: usize) -> Vec<&str> {
+fn imported_top_level_modules(source: &str, depth: usize) -> Vec<&str> {
     let mut found = Vec::new();
     let mut to_root = "super::".repeat(depth);
     for line in source.lines() {
@@ -59,13 +60,13 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
 }
 
 /// A message for each import in the file at `path` that breaks the order of the layers. `path` is relative to the crate's `src`.
-fn violations(layers: &[Vec<&str>], path: &Path, source: &str) -> Vec<String> {
+fn layering_violations(layers: &[Vec<&str>], path: &Path, source: &str) -> Vec<String> {
     let own = Path::new(path.iter().next().unwrap()).file_stem().unwrap();
     let Some(level) = layers.iter().position(|layer| layer.iter().any(|name| own == *name)) else {
         return vec![format!("{} is in none of the layers that lib.rs lists", path.display())];
     };
     let depth = path.iter().count() - usize::from(path.ends_with("mod.rs"));
-    let imports = imports(source, depth).into_iter();
+    let imports = imported_top_level_modules(source, depth).into_iter();
     imports
         .filter(|import| !layers[level..].concat().contains(import))
         .map(|import| {
@@ -82,11 +83,14 @@ fn imports_go_down_the_layers() {
     for name in LAYERED_CRATES {
         let src = layout::root().join("crates").join(name).join("src");
         let lib = fs::read_to_string(src.join("lib.rs")).unwrap();
-        let layers = layers(&lib);
+        let layers = parse_module_layers(&lib);
         let mut wrong = Vec::new();
-        for file in rust_files(&src).iter().filter(|file| **file != src.join("lib.rs")) {
+        for file in rust_files_below(&src)
+            .iter()
+            .filter(|file| **file != src.join("lib.rs"))
+        {
             let source = fs::read_to_string(file).unwrap();
-            wrong.extend(violations(&layers, file.strip_prefix(&src).unwrap(), &source));
+            wrong.extend(layering_violations(&layers, file.strip_prefix(&src).unwrap(), &source));
         }
         assert!(wrong.is_empty(), "in {name}:\n{}", wrong.join("\n"));
     }
@@ -103,7 +107,10 @@ fn the_runtimes_upward_interface_is_small() {
         .matches("\n    fn ")
         .count();
     assert!((1..=25).contains(&entries), "{entries} entries");
-    for file in rust_files(&src).iter().filter(|file| !file.ends_with("events.rs")) {
+    for file in rust_files_below(&src)
+        .iter()
+        .filter(|file| !file.ends_with("events.rs"))
+    {
         let has_own = fs::read_to_string(file).unwrap().contains("extern \"Rust\"");
         assert!(!has_own, "{} bypasses the layers", file.display());
     }
@@ -111,7 +118,8 @@ fn the_runtimes_upward_interface_is_small() {
 
 #[test]
 fn every_way_to_import_upwards_is_found() {
-    let count = |path: &str, source: &str| violations(&[vec!["top"], vec!["bottom"]], Path::new(path), source).len();
+    let count =
+        |path: &str, source: &str| layering_violations(&[vec!["top"], vec!["bottom"]], Path::new(path), source).len();
     assert_eq!(count("top/a.rs", "use crate::bottom::B;\nuse super::Sibling;"), 0);
     assert_eq!(
         count(

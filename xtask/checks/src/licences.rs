@@ -11,9 +11,9 @@ use serde::Deserialize;
 
 use crate::{layout, process};
 
-const SHIPPED: [&str; 4] = ["deadheat", "deadheat-runtime", "deadheat-pass", "deadheat-lowering"];
-const TARGET: &str = "x86_64-unknown-linux-gnu";
-const HEAD: &str = "\
+const SHIPPED_CRATES: [&str; 4] = ["deadheat", "deadheat-runtime", "deadheat-pass", "deadheat-lowering"];
+const TARGET_TRIPLE: &str = "x86_64-unknown-linux-gnu";
+const NOTICES_PREAMBLE: &str = "\
 deadheat is licensed under the MIT licence (LICENSE-MIT) or the Apache License 2.0 (LICENSE-APACHE), at your choice.
 
 Its programs contain parts of Rust's standard library (MIT or Apache 2.0), of LLVM's headers (Apache 2.0 with LLVM
@@ -21,12 +21,12 @@ exceptions), SQLite (public domain), and the crates below.
 ";
 
 #[derive(Deserialize)]
-struct Metadata {
-    packages: Vec<Package>,
+struct CargoPackageList {
+    packages: Vec<PackageLicenceInfo>,
 }
 
 #[derive(Deserialize)]
-struct Package {
+struct PackageLicenceInfo {
     name: String,
     version: String,
     license: Option<String>,
@@ -35,12 +35,12 @@ struct Package {
     manifest_path: PathBuf,
 }
 
-fn cargo(arguments: &[&str]) -> Result<String, String> {
+fn run_cargo_for_output(arguments: &[&str]) -> Result<String, String> {
     process::output(Command::new(env!("CARGO")).args(arguments).current_dir(layout::root()))
 }
 
 /// The texts of the licence files in a crate, those of bundled sources included.
-fn texts(directory: &Path, depth: u32) -> Vec<String> {
+fn licence_file_texts(directory: &Path, depth: u32) -> Vec<String> {
     let paths = fs::read_dir(directory)
         .into_iter()
         .flatten()
@@ -52,7 +52,7 @@ fn texts(directory: &Path, depth: u32) -> Vec<String> {
             .iter()
             .any(|start| name.starts_with(start));
         match path.is_dir() {
-            true if depth > 0 => texts(&path, depth - 1),
+            true if depth > 0 => licence_file_texts(&path, depth - 1),
             false if is_notice => {
                 Vec::from_iter(fs::read(path).map(|text| String::from_utf8_lossy(&text).trim().to_owned()))
             }
@@ -63,24 +63,24 @@ fn texts(directory: &Path, depth: u32) -> Vec<String> {
 }
 
 /// The text of the licence notices: each linked crate with its licence, and then each distinct licence text with the crates that use it.
-pub fn notices() -> Result<String, Box<dyn Error>> {
+pub fn generate_licence_notices() -> Result<String, Box<dyn Error>> {
     let mut tree = vec![
         "tree",
         "--edges=normal,no-proc-macro",
         "--prefix=none",
         "--target",
-        TARGET,
+        TARGET_TRIPLE,
     ];
-    tree.extend(SHIPPED.iter().flat_map(|name| ["--package", name]));
-    let linked = cargo(&tree)?;
+    tree.extend(SHIPPED_CRATES.iter().flat_map(|name| ["--package", name]));
+    let linked = run_cargo_for_output(&tree)?;
     let linked = BTreeSet::from_iter(linked.lines().filter_map(|line| line.split(" (").next()));
-    let metadata: Metadata = serde_json::from_str(&cargo(&[
+    let metadata: CargoPackageList = serde_json::from_str(&run_cargo_for_output(&[
         "metadata",
         "--format-version=1",
         "--filter-platform",
-        TARGET,
+        TARGET_TRIPLE,
     ])?)?;
-    let (mut notices, mut users) = (format!("{HEAD}\n"), BTreeMap::<String, Vec<String>>::new());
+    let (mut notices, mut users) = (format!("{NOTICES_PREAMBLE}\n"), BTreeMap::<String, Vec<String>>::new());
     for package in metadata.packages.into_iter().filter(|package| package.source.is_some()) {
         let name = format!("{} v{}", package.name, package.version);
         if !linked.contains(name.as_str()) {
@@ -91,7 +91,7 @@ pub fn notices() -> Result<String, Box<dyn Error>> {
             "{name}: {}",
             package.license.as_deref().unwrap_or("see its text")
         )?;
-        for text in texts(&package.manifest_path.with_file_name(""), 1) {
+        for text in licence_file_texts(&package.manifest_path.with_file_name(""), 1) {
             users.entry(text).or_default().push(name.clone());
         }
     }
@@ -103,7 +103,7 @@ pub fn notices() -> Result<String, Box<dyn Error>> {
 
 #[test]
 fn linked_crates_have_their_notices_and_test_crates_have_none() {
-    let notices = notices().unwrap();
+    let notices = generate_licence_notices().unwrap();
     assert!(notices.contains("\nrusqlite v") && notices.contains("Permission is hereby granted"));
     assert!(!notices.contains("\nproptest v"));
 }

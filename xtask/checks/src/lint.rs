@@ -16,63 +16,66 @@ use std::process::Command;
 
 use crate::queue::{self, Queue, Status, Task};
 use crate::{Outcome, dependencies, layout, process};
-use exempt::Exempt;
+use exempt::LintExemptFiles;
 
 pub use clippy::cargo_with_clippy;
 
 /// The directory of the Python package that `deadheat replay --gdb` uses.
-const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";
+const GDB_PYTHON_PACKAGE_DIR: &str = "crates/confirm/src/stage/debugger";
 
-/// The scripts of the launcher of Python programs.
-const LAUNCHER_SCRIPTS: &str = "crates/deadheat/python";
+/// The directory with the Python scripts of the launcher, which runs Python programs under deadheat.
+const PYTHON_LAUNCHER_SCRIPTS_DIR: &str = "crates/deadheat/python";
 
-/// Lints, or updates the list of exempt files.
-pub fn run(arguments: &[String]) -> Outcome {
+/// Runs `cargo xtask lint`: all lint checks, or with `--update` only an update of the list of files that are exempt from them.
+pub fn run_lint_subcommand(arguments: &[String]) -> Outcome {
     let root = layout::root();
     match arguments {
         [] => {
-            let lint = Lint::new()?;
+            let lint = LintChecks::new()?;
             queue::run(queue::default_workers(), |queue| {
-                queue.add(lint.tasks());
-                lint.build_tests(queue).map(drop)
+                queue.add(lint.tasks_except_clippy());
+                lint.build_tests_with_clippy(queue).map(drop)
             })
         }
-        [option] if option == "--update" => Exempt::read(&root)?.update(&root),
+        [option] if option == "--update" => LintExemptFiles::read_and_verify(&root)?.update_from_git_renames(&root),
         _ => Err("usage: cargo xtask lint [--update]".into()),
     }
 }
 
 /// The lint checks, with the Rust files that they apply to: those added since the first release.
-pub struct Lint {
+pub struct LintChecks {
     new_files: BTreeSet<String>,
 }
 
-impl Lint {
-    /// Lists the new files, and installs the linters if they are missing.
-    pub fn new() -> Result<Lint, Box<dyn std::error::Error>> {
+impl LintChecks {
+    /// Lists the Rust files to lint, which are those added since the first release, and installs the linters if they are missing.
+    pub fn new() -> Result<LintChecks, Box<dyn std::error::Error>> {
         let root = layout::root();
         let mut files = BTreeSet::new();
         collect_rust_files(&root, &root, &mut files)?;
-        install_components()?;
+        install_rustfmt_and_clippy()?;
         dependencies::for_lint()?;
-        let new_files = Exempt::read(&root)?.new_files(files)?;
-        Ok(Lint { new_files })
+        let new_files = LintExemptFiles::read_and_verify(&root)?.without_exempt_files(files)?;
+        Ok(LintChecks { new_files })
     }
 
     /// The tasks for all lint checks except clippy, which runs as part of building the tests.
-    pub fn tasks(&self) -> Vec<Task<'_>> {
+    pub fn tasks_except_clippy(&self) -> Vec<Task<'_>> {
         vec![
-            Task::new("lint rustfmt", || check_format(&self.new_files)),
-            Task::new("lint mypy", || Status::of_command(&mut mypy())),
-            Task::new("lint borrows", || Status::of_problems(borrows::check().err())),
+            Task::new("lint rustfmt", || check_rustfmt(&self.new_files)),
+            Task::new("lint mypy", || Status::from_running_command(&mut mypy_command())),
+            Task::new("lint borrows", || {
+                Status::from_problem_messages(borrows::check_runtime_borrows().err())
+            }),
         ]
     }
 
-    /// Builds the tests with clippy as the compiler, so that nothing is compiled twice. Its warnings become a task, and
-    /// do not keep the tests from running. Returns cargo's JSON output.
-    pub fn build_tests(&self, queue: &Queue<'_>) -> Result<String, Box<dyn std::error::Error>> {
-        let (warnings, output) = clippy::warnings(clippy::build(), &self.new_files)?;
-        queue.add([Task::new("lint clippy", || Status::of_problems(warnings))]);
+    /// Builds the tests with clippy as the compiler, so that nothing is compiled twice. Clippy's warnings are reported by a task that is
+    /// added to `queue`, and do not keep the tests from running. Returns cargo's JSON output.
+    pub fn build_tests_with_clippy(&self, queue: &Queue<'_>) -> Result<String, Box<dyn std::error::Error>> {
+        let (warnings, output) =
+            clippy::run_and_collect_warnings(clippy::lint_and_build_tests_command(), &self.new_files)?;
+        queue.add([Task::new("lint clippy", || Status::from_problem_messages(warnings))]);
         Ok(output)
     }
 }
@@ -96,29 +99,33 @@ fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String
 }
 
 /// Runs `rustfmt --check` on these files, but not on the modules that they declare.
-fn check_format(files: &BTreeSet<String>) -> Status {
-    const OPTIONS: &str = "--edition=2024 --config=skip_children=true";
+fn check_rustfmt(files: &BTreeSet<String>) -> Status {
+    const RUSTFMT_OPTIONS: &str = "--edition=2024 --config=skip_children=true";
     let mut rustfmt = Command::new("rustfmt");
-    rustfmt.args(OPTIONS.split(' '));
+    rustfmt.args(RUSTFMT_OPTIONS.split(' '));
     rustfmt.args(["--check", "--files-with-diff"]).args(files);
-    match Status::of_command(rustfmt.current_dir(layout::root())) {
-        Status::Failed(output) => Status::Failed(format!("run `rustfmt {OPTIONS}` on these files:\n{output}")),
+    match Status::from_running_command(rustfmt.current_dir(layout::root())) {
+        Status::Failed(output) => Status::Failed(format!("run `rustfmt {RUSTFMT_OPTIONS}` on these files:\n{output}")),
         status => status,
     }
 }
 
 /// The command that type-checks the Python code. It names Debian's mypy by path, as another on `PATH` would not see Debian's stubs for gdb.
-fn mypy() -> Command {
+fn mypy_command() -> Command {
     let mut mypy = Command::new(dependencies::MYPY);
     mypy.args(["--strict", "--no-warn-unused-ignores", "--no-error-summary"]);
     mypy.arg("--cache-dir").arg(layout::target().join("mypy"));
-    mypy.args([GDB_PACKAGE, borrows::SCRIPT, LAUNCHER_SCRIPTS]);
+    mypy.args([
+        GDB_PYTHON_PACKAGE_DIR,
+        borrows::BORROW_CHECK_SCRIPT,
+        PYTHON_LAUNCHER_SCRIPTS_DIR,
+    ]);
     mypy.current_dir(layout::root());
     mypy
 }
 
 /// Installs rustfmt and clippy if the toolchain lacks them, as rustup's minimal profile does.
-fn install_components() -> Result<(), String> {
+fn install_rustfmt_and_clippy() -> Result<(), String> {
     for (component, program) in [("rustfmt", "rustfmt"), ("clippy", "cargo-clippy")] {
         let version = Command::new(program).arg("--version").output();
         if !version.is_ok_and(|output| output.status.success()) {
@@ -140,7 +147,7 @@ mod tests {
         fs::write(directory.join("lib.rs"), "mod old;\n").unwrap();
         fs::write(directory.join("old.rs"), "fn  f( ) { }\n").unwrap();
         fs::write(directory.join("broken.rs"), "fn (\n").unwrap();
-        let check = |name: &str| check_format(&BTreeSet::from([directory.join(name).display().to_string()]));
+        let check = |name: &str| check_rustfmt(&BTreeSet::from([directory.join(name).display().to_string()]));
         assert_eq!(check("lib.rs"), Status::Passed);
         for name in ["old.rs", "broken.rs"] {
             assert!(matches!(check(name), Status::Failed(output) if output.contains(name)));

@@ -28,12 +28,12 @@ use xtask::{Outcome, build, dependencies, install, layout, llvm_parts, process};
 fn main() -> std::process::ExitCode {
     xtask::main(|name, arguments| match name {
         "cases" => cases::run(arguments),
-        "lint" => lint::run(arguments),
-        "matrix" => matrix::run(arguments),
-        "names" => names::run(arguments),
-        "package" => package::run(arguments),
-        "symbols" => symbols::run(arguments),
-        "test" => test::run(arguments),
+        "lint" => lint::run_lint_subcommand(arguments),
+        "matrix" => matrix::run_matrix_subcommand(arguments),
+        "names" => names::check_standard_library_names(arguments),
+        "package" => package::build_all_packages(arguments),
+        "symbols" => symbols::check_for_unreviewed_symbols(arguments),
+        "test" => test::run_test_subcommand(arguments),
         _ => Err("unknown command; `cargo xtask` lists them".into()),
     })
 }

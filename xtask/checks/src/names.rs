@@ -11,12 +11,13 @@ use deadheat_model::{Known, RUST_DEPENDENCIES};
 
 use crate::{Outcome, layout, process};
 
-const ROLES: &str = "crates/campaign/src/search/roles.rs";
+const ROLES_RS_PATH: &str = "crates/campaign/src/search/roles.rs";
 
-/// The names of Rust's standard library that are not in [`Known`], each with the source file that uses them.
-const IN_RUST: [(&str, &[&str]); 4] = [
+/// The symbol and file names of Rust's standard library that deadheat matches outside the table [`Known`], each group with the source file
+/// that uses it.
+const RUST_STD_NAMES_BY_FILE: [(&str, &[&str]); 4] = [
     (
-        ROLES,
+        ROLES_RS_PATH,
         &[
             "alloc/src/sync.rs",
             "std/src/thread/thread.rs",
@@ -54,9 +55,9 @@ const IN_RUST: [(&str, &[&str]); 4] = [
     ("crates/pass/src/concolic/hashes.rs", &["4core4hash3sip"]),
 ];
 
-/// The names of libstdc++ that are not in `Known`, each with the source file that uses them.
-const IN_CXX: [(&str, &[&str]); 1] = [(
-    ROLES,
+/// The symbol and file names of libstdc++ that deadheat matches outside the table `Known`, each group with the source file that uses it.
+const LIBSTDCXX_NAMES_BY_FILE: [(&str, &[&str]); 1] = [(
+    ROLES_RS_PATH,
     &[
         "/atomic_wait.h",
         "_M_waiting",
@@ -71,7 +72,7 @@ const IN_CXX: [(&str, &[&str]); 1] = [(
 )];
 
 /// Groups of alternative names, which replaced each other in some release of a library. One name of each group must match.
-const SPELLINGS: [&[&str]; 5] = [
+const STD_NAME_VARIANTS_ACROSS_RELEASES: [&[&str]; 5] = [
     &RUST_DEPENDENCIES,
     &["/unix/futex.rs", "/sync/futex/"],
     &["drop_in_place", "drop_glue"],
@@ -85,8 +86,8 @@ const SPELLINGS: [&[&str]; 5] = [
 ];
 
 /// Fails with a list of the names that deadheat relies on and this system's standard libraries lack, if there are any.
-pub fn run(_: &[String]) -> Outcome {
-    match unmatched()? {
+pub fn check_standard_library_names(_: &[String]) -> Outcome {
+    match names_missing_from_std_libs()? {
         names if names.is_empty() => Ok(()),
         names => Err(format!(
             "the standard libraries no longer have these names: {}",
@@ -96,39 +97,47 @@ pub fn run(_: &[String]) -> Outcome {
     }
 }
 
-fn unmatched() -> Result<Vec<String>, Box<dyn Error>> {
+fn names_missing_from_std_libs() -> Result<Vec<String>, Box<dyn Error>> {
     let of_rust = [
         Known::RustScaffolding,
         Known::RustCaller,
         Known::RustPrivate,
         Known::RustHandle,
     ];
-    let mut rust = Vec::from_iter(of_rust.iter().flat_map(|known| known.names()).copied());
+    let mut rust = Vec::from_iter(of_rust.iter().flat_map(|known| known.name_patterns()).copied());
     rust.extend(
         Known::LockSlowPath
-            .names()
+            .name_patterns()
             .iter()
             .filter(|name| name.ends_with("_contended")),
     );
-    rust.extend(Known::System.names().iter().filter(|name| **name != "/usr/"));
+    rust.extend(Known::System.name_patterns().iter().filter(|name| **name != "/usr/"));
     let (mut cxx, wrappers): (Vec<&str>, Vec<&str>) = Known::AtomicWrapper
-        .names()
+        .name_patterns()
         .iter()
         .partition(|name| name.ends_with(".h"));
-    rust.extend(wrappers.into_iter().chain(still_used(&IN_RUST)?));
+    rust.extend(
+        wrappers
+            .into_iter()
+            .chain(std_names_checked_as_still_used(&RUST_STD_NAMES_BY_FILE)?),
+    );
     let exports = fs::read_to_string(layout::root().join("crates/runtime/exports.txt"))?;
     cxx.extend(
         exports
             .lines()
             // The cases with libc++ check its names.
             .filter(|name| name.starts_with("_Z") && !name.starts_with("_ZNSt3__1"))
-            .chain(still_used(&IN_CXX)?),
+            .chain(std_names_checked_as_still_used(&LIBSTDCXX_NAMES_BY_FILE)?),
     );
-    Ok([missing(&rust, &rust_library()?), missing(&cxx, &cxx_library()?)].concat())
+    Ok([
+        names_absent_from_library(&rust, &read_rust_std_libraries()?),
+        names_absent_from_library(&cxx, &read_libstdcxx_and_headers()?),
+    ]
+    .concat())
 }
 
 /// All names in `table`. Fails if a listed source file no longer contains one of its names, so that the table stays up to date.
-fn still_used(table: &[(&str, &[&'static str])]) -> Result<Vec<&'static str>, Box<dyn Error>> {
+fn std_names_checked_as_still_used(table: &[(&str, &[&'static str])]) -> Result<Vec<&'static str>, Box<dyn Error>> {
     for (file, names) in table {
         let source = fs::read_to_string(layout::root().join(file))?;
         if let Some(name) = names.iter().find(|name| !source.contains(**name)) {
@@ -138,10 +147,10 @@ fn still_used(table: &[(&str, &[&'static str])]) -> Result<Vec<&'static str>, Bo
     Ok(table.iter().flat_map(|(_, names)| names.iter().copied()).collect())
 }
 
-fn missing(names: &[&str], library: &[u8]) -> Vec<String> {
+fn names_absent_from_library(names: &[&str], library: &[u8]) -> Vec<String> {
     let is_there = |name: &str| memchr::memmem::find(library, name.as_bytes()).is_some();
     let has_other_spelling = |name: &str| {
-        let group = SPELLINGS
+        let group = STD_NAME_VARIANTS_ACROSS_RELEASES
             .iter()
             .find(|group| group.iter().any(|spelling| name.starts_with(spelling)));
         group.is_some_and(|group| group.iter().any(|other| !name.starts_with(other) && is_there(other)))
@@ -151,7 +160,7 @@ fn missing(names: &[&str], library: &[u8]) -> Vec<String> {
 }
 
 /// The paths and contents of the files in a directory whose names start with one of the prefixes.
-fn contents(directory: &Path, prefixes: &[&str]) -> Result<Vec<u8>, Box<dyn Error>> {
+fn concat_files_with_prefixes(directory: &Path, prefixes: &[&str]) -> Result<Vec<u8>, Box<dyn Error>> {
     let mut all = Vec::new();
     for entry in fs::read_dir(directory)?.flatten() {
         if prefixes
@@ -165,21 +174,26 @@ fn contents(directory: &Path, prefixes: &[&str]) -> Result<Vec<u8>, Box<dyn Erro
     Ok(all)
 }
 
-fn rust_library() -> Result<Vec<u8>, Box<dyn Error>> {
+fn read_rust_std_libraries() -> Result<Vec<u8>, Box<dyn Error>> {
     let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let directory = process::output(Command::new(rustc).args(["--print", "target-libdir"]))?;
-    contents(
+    concat_files_with_prefixes(
         Path::new(directory.trim()),
         &["libstd-", "liballoc-", "libcore-", "libtest-"],
     )
 }
 
-fn cxx_library() -> Result<Vec<u8>, Box<dyn Error>> {
+fn read_libstdcxx_and_headers() -> Result<Vec<u8>, Box<dyn Error>> {
     let ask = |option| process::output(Command::new("g++").arg(option)).map(|answer| PathBuf::from(answer.trim()));
     let headers = Path::new("/usr/include/c++").join(ask("-dumpversion")?);
-    let bits = contents(&headers.join("bits"), &["atomic_", "shared_ptr_"])?;
+    let bits = concat_files_with_prefixes(&headers.join("bits"), &["atomic_", "shared_ptr_"])?;
     let library = fs::read(ask("-print-file-name=libstdc++.so")?)?;
-    Ok([bits, contents(&headers.join("ext"), &["atomicity"])?, library].concat())
+    Ok([
+        bits,
+        concat_files_with_prefixes(&headers.join("ext"), &["atomicity"])?,
+        library,
+    ]
+    .concat())
 }
 
 #[cfg(test)]
@@ -188,13 +202,19 @@ mod tests {
 
     #[test]
     fn this_systems_libraries_have_every_known_name() {
-        assert_eq!(unmatched().unwrap(), [""; 0]);
+        assert_eq!(names_missing_from_std_libs().unwrap(), [""; 0]);
     }
 
     #[test]
     fn a_name_is_missing_unless_another_spelling_matches() {
         let names = ["/unix/futex.rs", "/sync/futex/", "lock_contended"];
-        assert_eq!(missing(&names, b"std/src/sys/sync/futex/unix.rs"), ["lock_contended"]);
-        assert_eq!(missing(&names, b"std/src/sys/waiting.rs lock_contended"), names[..2]);
+        assert_eq!(
+            names_absent_from_library(&names, b"std/src/sys/sync/futex/unix.rs"),
+            ["lock_contended"]
+        );
+        assert_eq!(
+            names_absent_from_library(&names, b"std/src/sys/waiting.rs lock_contended"),
+            names[..2]
+        );
     }
 }

@@ -12,13 +12,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::Outcome;
-use durations::Durations;
+use durations::RecordedTaskDurations;
 
 /// The number of slowest tasks that the summary lists.
-const SLOWEST: usize = 10;
+const SLOWEST_TASKS_LISTED: usize = 10;
 
 /// A test prints this at the start of a line of its standard error if it cannot run on this machine.
-const SKIP_PREFIX: &str = "skipped: ";
+const SKIPPED_TEST_STDERR_PREFIX: &str = "skipped: ";
 
 /// How a task ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,14 +31,17 @@ pub enum Status {
 }
 
 impl Status {
-    /// Runs a command, and keeps its output only if it fails.
-    pub fn of_command(command: &mut Command) -> Status {
+    /// Runs a command, and returns whether it passed, was skipped or failed. Its output is kept only if it fails.
+    pub fn from_running_command(command: &mut Command) -> Status {
         let output = match command.output() {
             Ok(output) => output,
             Err(error) => return Status::Failed(format!("{}: {error}\n", command.get_program().display())),
         };
         let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        match stderr.lines().find_map(|line| line.strip_prefix(SKIP_PREFIX)) {
+        match stderr
+            .lines()
+            .find_map(|line| line.strip_prefix(SKIPPED_TEST_STDERR_PREFIX))
+        {
             _ if !output.status.success() => Status::Failed(format!("{stdout}{stderr}{}\n", output.status)),
             Some(reason) => Status::Skipped(reason.into()),
             None => Status::Passed,
@@ -46,7 +49,7 @@ impl Status {
     }
 
     /// `Failed` with the text of all problems, or `Passed` if there are none. Each problem must end with a newline.
-    pub fn of_problems(problems: impl IntoIterator<Item = String>) -> Status {
+    pub fn from_problem_messages(problems: impl IntoIterator<Item = String>) -> Status {
         match String::from_iter(problems) {
             text if text.is_empty() => Status::Passed,
             text => Status::Failed(text),
@@ -54,7 +57,7 @@ impl Status {
     }
 }
 
-/// A named piece of work.
+/// One test, test case or lint check for the queue to run: its name and the closure that performs it.
 pub struct Task<'a> {
     pub name: String,
     work: Box<dyn FnOnce() -> Status + Send + 'a>,
@@ -69,53 +72,54 @@ impl<'a> Task<'a> {
     }
 }
 
-struct Finished {
+struct FinishedTask {
     name: String,
     status: Status,
     took: Duration,
 }
 
 #[derive(Default)]
-struct Waiting<'a> {
+struct PendingTaskList<'a> {
     /// The tasks that have not started, sorted by expected duration and then by name.
     tasks: BTreeMap<(Duration, String), Task<'a>>,
     is_closed: bool,
 }
 
-/// The tasks that have not started.
+/// The queue of tests, test cases and lint checks that have not started. Worker threads take the longest one first.
 pub struct Queue<'a> {
-    waiting: Mutex<Waiting<'a>>,
+    waiting: Mutex<PendingTaskList<'a>>,
     changed: Condvar,
-    expected: Durations,
+    expected: RecordedTaskDurations,
 }
 
 impl<'a> Queue<'a> {
-    fn lock(&self) -> MutexGuard<'_, Waiting<'a>> {
+    fn lock_pending_tasks(&self) -> MutexGuard<'_, PendingTaskList<'a>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds tasks. One that has the name of a waiting task replaces it.
     pub fn add(&self, tasks: impl IntoIterator<Item = Task<'a>>) {
-        let keyed = |task: Task<'a>| ((self.expected.of(&task.name), task.name.clone()), task);
-        self.lock().tasks.extend(tasks.into_iter().map(keyed));
+        let keyed = |task: Task<'a>| ((self.expected.duration_of_task(&task.name), task.name.clone()), task);
+        self.lock_pending_tasks().tasks.extend(tasks.into_iter().map(keyed));
         self.changed.notify_all();
     }
 
-    /// Waits for the next task. There is none once the queue is closed and empty.
-    fn take(&self) -> Option<Task<'a>> {
-        let must_wait = |waiting: &mut Waiting<'a>| waiting.tasks.is_empty() && !waiting.is_closed;
-        let waiting = self.changed.wait_while(self.lock(), must_wait);
+    /// Removes and returns the task with the longest expected duration, and waits if there is none yet. Returns `None` once the queue is
+    /// closed and empty.
+    fn take_longest_task(&self) -> Option<Task<'a>> {
+        let must_wait = |waiting: &mut PendingTaskList<'a>| waiting.tasks.is_empty() && !waiting.is_closed;
+        let waiting = self.changed.wait_while(self.lock_pending_tasks(), must_wait);
         let longest = waiting.unwrap_or_else(PoisonError::into_inner).tasks.pop_last();
         longest.map(|(_, task)| task)
     }
 }
 
 /// Closes the queue when it is dropped, so that the workers end after a panic too.
-struct Closer<'q, 'a>(&'q Queue<'a>);
+struct CloseQueueOnDrop<'q, 'a>(&'q Queue<'a>);
 
-impl Drop for Closer<'_, '_> {
+impl Drop for CloseQueueOnDrop<'_, '_> {
     fn drop(&mut self) {
-        self.0.lock().is_closed = true;
+        self.0.lock_pending_tasks().is_closed = true;
         self.0.changed.notify_all();
     }
 }
@@ -127,9 +131,9 @@ pub fn default_workers() -> usize {
 
 /// Runs the tasks that `fill` adds, prints each result and a summary, and fails if `fill` or a task does.
 pub fn run<'a>(workers: usize, fill: impl FnOnce(&Queue<'a>) -> Outcome) -> Outcome {
-    let (filled, finished) = execute(workers, Durations::read(), fill);
-    Durations::record(finished.iter().map(|task| (task.name.as_str(), task.took)));
-    print!("{}", summary(&finished));
+    let (filled, finished) = run_tasks_on_workers(workers, RecordedTaskDurations::load_from_file(), fill);
+    RecordedTaskDurations::save_measured_durations(finished.iter().map(|task| (task.name.as_str(), task.took)));
+    print!("{}", format_summary(&finished));
     filled?;
     match finished.iter().filter(|task| has_failed(task)).count() {
         0 => Ok(()),
@@ -137,19 +141,19 @@ pub fn run<'a>(workers: usize, fill: impl FnOnce(&Queue<'a>) -> Outcome) -> Outc
     }
 }
 
-fn execute<'a>(
+fn run_tasks_on_workers<'a>(
     workers: usize,
-    expected: Durations,
+    expected: RecordedTaskDurations,
     fill: impl FnOnce(&Queue<'a>) -> Outcome,
-) -> (Outcome, Vec<Finished>) {
+) -> (Outcome, Vec<FinishedTask>) {
     let queue = Queue {
         waiting: Mutex::default(),
         changed: Condvar::new(),
         expected,
     };
     thread::scope(|scope| {
-        let closer = Closer(&queue);
-        let work = || Vec::from_iter(std::iter::from_fn(|| queue.take()).map(perform));
+        let closer = CloseQueueOnDrop(&queue);
+        let work = || Vec::from_iter(std::iter::from_fn(|| queue.take_longest_task()).map(run_task_and_print_status));
         let workers: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
         let filled = fill(&queue);
         drop(closer);
@@ -158,7 +162,7 @@ fn execute<'a>(
     })
 }
 
-fn perform(Task { name, work }: Task<'_>) -> Finished {
+fn run_task_and_print_status(Task { name, work }: Task<'_>) -> FinishedTask {
     let begun = Instant::now();
     let status = work();
     let took = begun.elapsed();
@@ -168,18 +172,18 @@ fn perform(Task { name, work }: Task<'_>) -> Finished {
         Status::Failed(output) => ("FAILED", output.as_str()),
     };
     print!("{word:7} {:5.1}s {name}\n{details}", took.as_secs_f64());
-    Finished { name, status, took }
+    FinishedTask { name, status, took }
 }
 
-fn has_failed(task: &Finished) -> bool {
+fn has_failed(task: &FinishedTask) -> bool {
     matches!(task.status, Status::Failed(_))
 }
 
-fn summary(finished: &[Finished]) -> String {
+fn format_summary(finished: &[FinishedTask]) -> String {
     let mut by_time = Vec::from_iter(finished);
     by_time.sort_by_key(|task| std::cmp::Reverse(task.took));
     let mut text = String::from("\nslowest:\n");
-    for task in by_time.iter().take(SLOWEST) {
+    for task in by_time.iter().take(SLOWEST_TASKS_LISTED) {
         text += &format!("{:13.1}s {}\n", task.took.as_secs_f64(), task.name);
     }
     let (mut passed, mut skipped, mut failed) = (0, Vec::new(), Vec::new());
@@ -205,7 +209,7 @@ mod tests {
 
     #[test]
     fn the_longest_task_is_taken_first() {
-        let (_, finished) = execute(1, Durations::parse("3 b\n20 c\n"), |queue| {
+        let (_, finished) = run_tasks_on_workers(1, RecordedTaskDurations::parse("3 b\n20 c\n"), |queue| {
             queue.add(["a", "b", "c"].map(passing));
             Ok(())
         });
@@ -215,8 +219,8 @@ mod tests {
     #[test]
     fn tasks_run_while_more_are_added_and_after_an_error() {
         let (sender, receiver) = mpsc::channel();
-        let (filled, finished) = execute(2, Durations::default(), |queue| {
-            let announce = move || Status::of_problems(sender.send(()).err().map(|error| error.to_string()));
+        let (filled, finished) = run_tasks_on_workers(2, RecordedTaskDurations::default(), |queue| {
+            let announce = move || Status::from_problem_messages(sender.send(()).err().map(|error| error.to_string()));
             queue.add([Task::new("first", announce)]);
             receiver.recv()?;
             queue.add([passing("second")]);
@@ -227,18 +231,18 @@ mod tests {
 
     #[test]
     fn a_command_passes_skips_or_fails() {
-        let status = |script: &str| Status::of_command(Command::new("sh").args(["-c", script]));
+        let status = |script: &str| Status::from_running_command(Command::new("sh").args(["-c", script]));
         assert_eq!(status("echo skipped: only output"), Status::Passed);
         assert_eq!(status("echo skipped: no gdb >&2"), Status::Skipped("no gdb".into()));
         let failed = status("echo skipped: a part >&2; echo wrong; exit 1");
         assert!(matches!(failed, Status::Failed(output) if output.contains("wrong")));
-        let missing = Status::of_command(&mut Command::new("/missing"));
+        let missing = Status::from_running_command(&mut Command::new("/missing"));
         assert!(matches!(missing, Status::Failed(_)));
     }
 
     #[test]
     fn the_summary_has_the_ten_slowest_and_counts_skipped_tasks() {
-        let task = |number: u64| Finished {
+        let task = |number: u64| FinishedTask {
             name: format!("t{number}"),
             status: match number {
                 0 => Status::Skipped("no gdb".into()),
@@ -247,7 +251,7 @@ mod tests {
             },
             took: Duration::from_secs(number),
         };
-        let text = summary(&Vec::from_iter((0..13).map(task)));
+        let text = format_summary(&Vec::from_iter((0..13).map(task)));
         assert!(text.starts_with("\nslowest:\n         12.0s t12\n"), "{text}");
         let end = "3.0s t3\nskipped: t0: no gdb\nfailed: t1\n11 passed, 1 skipped, 1 failed\n";
         assert!(text.ends_with(end), "{text}");

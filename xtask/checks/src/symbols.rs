@@ -1,4 +1,5 @@
-//! `cargo xtask symbols LIBRARY...`: the functions of a glibc or libstdc++ that nobody has classified.
+//! `cargo xtask symbols LIBRARY...`: lists the functions of a glibc or libstdc++ that have not yet been reviewed for hidden
+//! synchronisation.
 //!
 //! The runtime assumes that these libraries have no synchronisation that it cannot see (`runtime/src/base/system_libraries.rs`). That was
 //! checked for Debian 12's versions. Each newer function must be intercepted, or be in `runtime/library_symbols.txt`.
@@ -12,16 +13,17 @@ use object::{Endianness, elf};
 use crate::{Outcome, layout};
 
 /// The newest symbol versions of glibc and libstdc++ whose functions have been checked: those of Debian 12.
-const CHECKED: [(&str, u32); 3] = [("GLIBC_2.", 36), ("GLIBCXX_3.4.", 30), ("CXXABI_1.3.", 13)];
+const NEWEST_REVIEWED_VERSIONS: [(&str, u32); 3] = [("GLIBC_2.", 36), ("GLIBCXX_3.4.", 30), ("CXXABI_1.3.", 13)];
 
-/// Prints the newer functions of these libraries that the runtime neither intercepts nor lists as classified, and fails if there are any.
-pub fn run(libraries: &[String]) -> Outcome {
+/// Prints the functions of these libraries that are newer than Debian 12's and that the runtime neither intercepts nor lists in
+/// `library_symbols.txt`. Fails if there are any.
+pub fn check_for_unreviewed_symbols(libraries: &[String]) -> Outcome {
     if libraries.is_empty() {
         return Err("usage: cargo xtask symbols LIBRARY...".into());
     }
     let mut count = 0;
     for library in libraries {
-        for (name, version) in unclassified(Path::new(library), &CHECKED)? {
+        for (name, version) in unreviewed_functions(Path::new(library), &NEWEST_REVIEWED_VERSIONS)? {
             println!("{library}: {name}@{version}");
             count += 1;
         }
@@ -33,7 +35,10 @@ pub fn run(libraries: &[String]) -> Outcome {
 }
 
 /// The names and versions of a library's functions that are newer than `checked`, and in neither `exports.txt` nor `library_symbols.txt`.
-fn unclassified(library: &Path, checked: &[(&str, u32)]) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
+fn unreviewed_functions(
+    library: &Path,
+    checked: &[(&str, u32)],
+) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
     let list = |name| fs::read_to_string(layout::root().join("crates/runtime").join(name));
     let (exports, classified) = (list("exports.txt")?, list("library_symbols.txt")?);
     let parts: Vec<&str> = classified
@@ -44,14 +49,15 @@ fn unclassified(library: &Path, checked: &[(&str, u32)]) -> Result<Vec<(String, 
         let number = |prefix| version.strip_prefix(prefix)?.parse::<u32>().ok();
         checked.iter().any(|(prefix, last)| number(prefix) > Some(*last))
     };
-    let mut functions = functions(library).map_err(|error| format!("{}: {error}", library.display()))?;
+    let mut functions =
+        exported_function_versions(library).map_err(|error| format!("{}: {error}", library.display()))?;
     functions.retain(|(name, version)| {
         is_new(version) && !exports.lines().any(|line| line == name) && !parts.iter().any(|part| name.contains(part))
     });
     Ok(functions)
 }
 
-fn functions(library: &Path) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
+fn exported_function_versions(library: &Path) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
     let data = fs::read(library)?;
     let file = ElfFile64::<Endianness>::parse(&*data)?;
     let (endian, symbols) = (file.endian(), file.elf_dynamic_symbol_table());
@@ -82,13 +88,16 @@ mod tests {
     #[test]
     fn this_systems_libraries_are_classified() {
         for name in ["libc.so.6", "libstdc++.so.6"] {
-            assert_eq!(unclassified(&system(name), &CHECKED).unwrap(), []);
+            assert_eq!(
+                unreviewed_functions(&system(name), &NEWEST_REVIEWED_VERSIONS).unwrap(),
+                []
+            );
         }
     }
 
     #[test]
     fn a_newer_function_is_listed_unless_it_is_intercepted() {
-        let listed = unclassified(&system("libc.so.6"), &[("GLIBC_2.", 29)]).unwrap();
+        let listed = unreviewed_functions(&system("libc.so.6"), &[("GLIBC_2.", 29)]).unwrap();
         assert!(listed.contains(&("twalk_r".into(), "GLIBC_2.30".into())));
         assert!(listed.iter().all(|(name, _)| name != "pthread_cond_clockwait"));
     }

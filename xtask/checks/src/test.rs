@@ -1,4 +1,5 @@
-//! `cargo xtask test`: the installation that we ship, lint, the Rust tests and a cross-section of the cases.
+//! `cargo xtask test`: builds the installation that we ship, and runs the lint checks, the Rust tests and a cross-section of the test cases
+//! in `cases/`.
 //!
 //! There are two builds, side by side: the installation, exactly as `make` builds it, and the test programs. Each test then
 //! runs in a process of its own, in one queue with the cases. `--quick` is for `make check`: it installs the debug build of
@@ -13,15 +14,16 @@ use std::thread;
 
 use crate::cases::{self, Case};
 use crate::layout::{self, part};
-use crate::lint::{self, Lint};
+use crate::lint::{self, LintChecks};
 use crate::queue::{self, Status, Task};
 use crate::{Outcome, build};
 
-const USAGE: &str = "usage: cargo xtask test [--quick | --long] [--no-cases] [--filter TEXT] [-j N]";
+const USAGE_MESSAGE: &str = "usage: cargo xtask test [--quick | --long] [--no-cases] [--filter TEXT] [-j N]";
 
-/// Debian 13's default compiler, and the oldest that has a pass.
+/// The oldest clang for which deadheat has a compiler pass. It is Debian 13's default compiler.
 const OLDEST_CLANG: &str = "clang-19";
-/// The cases that also run with the oldest supported clang. They cover C and C++, and each stage that needs the compiler pass.
+/// The test cases that also run with the oldest supported clang. They cover C and C++, and each of deadheat's analyses that needs the
+/// compiler pass.
 const OLDEST_CLANG_CASES: [&str; 3] = [
     "c/paper/figure1.c",
     "cpp/guards/scope_ended.cpp",
@@ -29,18 +31,18 @@ const OLDEST_CLANG_CASES: [&str; 3] = [
 ];
 
 /// The Rust tests that only `--long` and `make test-full` run, one in each line.
-const LONG_TESTS: &str = include_str!("../long-tests.txt");
+const LONG_TEST_NAMES: &str = include_str!("../long-tests.txt");
 
 /// Parts of the names of the tests that `--quick` runs.
-const QUICK_TESTS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
+const QUICK_TEST_NAME_PATTERNS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
 /// The compatibility tests that `--quick` leaves out. They build cargo projects, and would take a quarter of its time.
-const CARGO_TESTS: [&str; 2] = [
+const TESTS_EXCLUDED_FROM_QUICK: [&str; 2] = [
     "::cargo_deadheat_runs_with_every_option",
     "::a_released_copy_of_the_crate_works",
 ];
 
-/// Crates whose tests need no installation, so they can run while its last parts are compiled.
-const SELF_CONTAINED: [&str; 8] = [
+/// The crates whose tests need no installation of deadheat, so they can run while the installation is still being built.
+const CRATES_TESTED_WITHOUT_INSTALL: [&str; 8] = [
     "detect",
     "dpor",
     "explore",
@@ -52,7 +54,7 @@ const SELF_CONTAINED: [&str; 8] = [
 ];
 
 #[derive(Default)]
-struct Options {
+struct XtaskTestOptions {
     is_quick: bool,
     is_long: bool,
     has_no_cases: bool,
@@ -61,9 +63,9 @@ struct Options {
     workers: Option<usize>,
 }
 
-impl Options {
-    fn parse(arguments: &[String]) -> Option<Options> {
-        let (mut options, mut rest) = (Options::default(), arguments.iter());
+impl XtaskTestOptions {
+    fn parse(arguments: &[String]) -> Option<XtaskTestOptions> {
+        let (mut options, mut rest) = (XtaskTestOptions::default(), arguments.iter());
         while let Some(argument) = rest.next() {
             match argument.as_str() {
                 "--quick" => options.is_quick = true,
@@ -77,41 +79,45 @@ impl Options {
         Some(options)
     }
 
-    fn chosen<'a>(&self, mut tasks: Vec<Task<'a>>) -> Vec<Task<'a>> {
+    fn filter_selected_tasks<'a>(&self, mut tasks: Vec<Task<'a>>) -> Vec<Task<'a>> {
         tasks.retain(|task| task.name.contains(&self.filter));
         // A test that is asked for by its name runs however long it is.
         let runs_all = self.is_long || !self.filter.is_empty();
-        tasks.retain(|task| runs_all || LONG_TESTS.lines().all(|name| name != task.name));
+        tasks.retain(|task| runs_all || LONG_TEST_NAMES.lines().all(|name| name != task.name));
         tasks
     }
 }
 
-/// Builds, lints and tests.
-pub fn run(arguments: &[String]) -> Outcome {
-    let options = Options::parse(arguments).ok_or(USAGE)?;
+/// Runs `cargo xtask test`: builds deadheat, and runs the lint checks, the Rust tests and the test cases.
+pub fn run_test_subcommand(arguments: &[String]) -> Outcome {
+    let options = XtaskTestOptions::parse(arguments).ok_or(USAGE_MESSAGE)?;
     let dist = match options.is_quick {
         true => layout::target().join("check"),
         false => layout::dist(),
     };
-    let (lint, cases, tool) = (Lint::new()?, cases::all()?, dist.join(part::TOOL));
+    let (lint, cases, tool) = (LintChecks::new()?, cases::all()?, dist.join(part::TOOL));
     queue::run(options.workers.unwrap_or_else(queue::default_workers), |queue| {
-        let add_cases = || case_tasks(&options, &cases, &tool).map(|tasks| queue.add(options.chosen(tasks)));
+        let add_cases = || {
+            tasks_for_test_cases(&options, &cases, &tool).map(|tasks| queue.add(options.filter_selected_tasks(tasks)))
+        };
         let install = || match options.is_quick {
             true => build::parts(&dist, &[]),
             false => build::installation(&dist).and_then(|()| add_cases()),
         };
         let (installed, tests) = thread::scope(|scope| {
             let installing = scope.spawn(|| install().map_err(|error| error.to_string()));
-            let built = lint.build_tests(queue);
-            queue.add(options.chosen(lint.tasks()));
-            let mut tests = built.and_then(|cargo_output| Ok(programs::tasks(&cargo_output, &dist)?));
+            let built = lint.build_tests_with_clippy(queue);
+            queue.add(options.filter_selected_tasks(lint.tasks_except_clippy()));
+            let mut tests = built.and_then(|cargo_output| Ok(programs::tasks_for_rust_tests(&cargo_output, &dist)?));
             if let (Ok(tests), false) = (&mut tests, options.is_quick) {
                 let is_early = |test: &mut Task<'_>| {
-                    SELF_CONTAINED
+                    CRATES_TESTED_WITHOUT_INSTALL
                         .iter()
                         .any(|name| test.name.split(' ').next() == Some(name))
                 };
-                queue.add(options.chosen(tests.extract_if(.., is_early).chain([doc_tests()]).collect()));
+                queue.add(
+                    options.filter_selected_tasks(tests.extract_if(.., is_early).chain([doc_tests_task()]).collect()),
+                );
             }
             (installing.join().expect("the build does not panic"), tests)
         });
@@ -121,14 +127,20 @@ pub fn run(arguments: &[String]) -> Outcome {
             build::place(&layout::target().join("debug/deadheat"), &tool)?;
             add_cases()?;
             let is_among = |test: &Task<'_>, parts: &[&str]| parts.iter().any(|part| test.name.contains(part));
-            tests.retain(|test| is_among(test, &QUICK_TESTS) && !is_among(test, &CARGO_TESTS));
+            tests.retain(|test| {
+                is_among(test, &QUICK_TEST_NAME_PATTERNS) && !is_among(test, &TESTS_EXCLUDED_FROM_QUICK)
+            });
         }
-        queue.add(options.chosen(tests));
+        queue.add(options.filter_selected_tasks(tests));
         Ok(())
     })
 }
 
-fn case_tasks<'a>(options: &Options, cases: &'a [Case], tool: &'a Path) -> Result<Vec<Task<'a>>, Box<dyn Error>> {
+fn tasks_for_test_cases<'a>(
+    options: &XtaskTestOptions,
+    cases: &'a [Case],
+    tool: &'a Path,
+) -> Result<Vec<Task<'a>>, Box<dyn Error>> {
     let choices = match (options.has_no_cases, options.is_quick) {
         (true, _) => Vec::new(),
         (false, true) => vec![vec!["--smoke"]],
@@ -147,8 +159,8 @@ fn case_tasks<'a>(options: &Options, cases: &'a [Case], tool: &'a Path) -> Resul
     Ok(tasks)
 }
 
-fn doc_tests() -> Task<'static> {
+fn doc_tests_task() -> Task<'static> {
     Task::new("doc tests", || {
-        Status::of_command(lint::cargo_with_clippy().args(["test", "--workspace", "--doc", "--quiet"]))
+        Status::from_running_command(lint::cargo_with_clippy().args(["test", "--workspace", "--doc", "--quiet"]))
     })
 }

@@ -1,7 +1,7 @@
 //! The tar file of a bundle: writing it, and unpacking it without trusting it.
 
-use super::manifest::InnerPath;
-use super::{BundleError, damaged};
+use super::manifest::SafeRelativePath;
+use super::{BundleError, damaged_bundle_error};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
@@ -13,17 +13,17 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tar::{Archive, Builder, EntryType, Header};
 
-/// The maximum size of all files together.
-pub const MAX_BYTES: u64 = 4 << 30;
-/// The maximum number of files and directories.
+/// The maximum total size of the files in a bundle.
+pub const MAX_UNPACKED_BYTES: u64 = 4 << 30;
+/// The maximum number of files and directories in a bundle.
 pub const MAX_ENTRIES: usize = 20_000;
 /// The maximum size of the headers before an entry's contents. A limit is needed because the tar reader keeps long names in memory.
-const MAX_HEADER: u64 = 64 << 10;
+const MAX_HEADER_BYTES: u64 = 64 << 10;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// Where an entry's contents come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum EntryContents {
     /// An empty directory.
     Directory,
     /// The contents are read from this local file.
@@ -33,19 +33,19 @@ pub enum Source {
 }
 
 /// The entries of an archive by their names.
-pub type Entries = BTreeMap<PathBuf, Source>;
+pub type ArchiveEntries = BTreeMap<PathBuf, EntryContents>;
 
 /// Writes a compressed archive. It holds no owners and no times, so the same entries give the same bytes.
-pub fn write(entries: &Entries, to: impl Write) -> io::Result<()> {
+pub fn write_compressed_archive(entries: &ArchiveEntries, to: impl Write) -> io::Result<()> {
     let mut builder = Builder::new(GzEncoder::new(to, Compression::fast()));
     for (name, source) in entries {
         let (kind, mode, size, contents): (_, _, _, Box<dyn Read>) = match source {
-            Source::Directory => (EntryType::Directory, 0o755, 0, Box::new(io::empty())),
-            Source::Bytes(bytes) => (EntryType::Regular, 0o644, bytes.len() as u64, Box::new(&bytes[..])),
-            Source::File(path) => {
-                let file = File::open(path).map_err(|error| naming(path, error))?;
+            EntryContents::Directory => (EntryType::Directory, 0o755, 0, Box::new(io::empty())),
+            EntryContents::Bytes(bytes) => (EntryType::Regular, 0o644, bytes.len() as u64, Box::new(&bytes[..])),
+            EntryContents::File(path) => {
+                let file = File::open(path).map_err(|error| error_with_path(path, error))?;
                 let metadata = file.metadata()?;
-                let (mode, size) = (plain_mode(metadata.permissions().mode()), metadata.len());
+                let (mode, size) = (normalised_file_mode(metadata.permissions().mode()), metadata.len());
                 (EntryType::Regular, mode, size, Box::new(file.take(size)))
             }
         };
@@ -58,48 +58,48 @@ pub fn write(entries: &Entries, to: impl Write) -> io::Result<()> {
     builder.into_inner()?.finish()?.flush()
 }
 
-/// Puts entries into a directory as [`write`] and [`unpack`] would.
-pub fn copy(entries: &Entries, directory: &Path) -> io::Result<()> {
+/// Puts entries into a directory as [`write_compressed_archive`] and [`unpack`] would.
+pub fn copy_to_directory(entries: &ArchiveEntries, directory: &Path) -> io::Result<()> {
     for (name, source) in entries {
         let target = directory.join(name);
         match source {
-            Source::Directory => fs::create_dir_all(target)?,
-            Source::Bytes(bytes) => create(&target, 0)?.write_all(bytes)?,
-            Source::File(path) => {
-                let mut file = File::open(path).map_err(|error| naming(path, error))?;
+            EntryContents::Directory => fs::create_dir_all(target)?,
+            EntryContents::Bytes(bytes) => create_file_with_parents(&target, 0)?.write_all(bytes)?,
+            EntryContents::File(path) => {
+                let mut file = File::open(path).map_err(|error| error_with_path(path, error))?;
                 let mode = file.metadata()?.permissions().mode();
-                io::copy(&mut file, &mut create(&target, mode)?)?;
+                io::copy(&mut file, &mut create_file_with_parents(&target, mode)?)?;
             }
         }
     }
     Ok(())
 }
 
-fn naming(path: &Path, error: io::Error) -> io::Error {
+fn error_with_path(path: &Path, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
 /// Normalises a file mode to 0o644 or 0o755, keeping only whether the file is executable.
-fn plain_mode(mode: u32) -> u32 {
+fn normalised_file_mode(mode: u32) -> u32 {
     if mode & 0o111 == 0 { 0o644 } else { 0o755 }
 }
 
-fn create(path: &Path, mode: u32) -> io::Result<File> {
+fn create_file_with_parents(path: &Path, mode: u32) -> io::Result<File> {
     fs::create_dir_all(path.parent().unwrap_or(path))?;
     File::options()
         .write(true)
         .create_new(true)
-        .mode(plain_mode(mode))
+        .mode(normalised_file_mode(mode))
         .open(path)
 }
 
 /// A reader that fails when more than `allowance` bytes are read from it.
-struct Metered<'a, R> {
+struct LimitedReader<'a, R> {
     inner: R,
     allowance: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Metered<'_, R> {
+impl<R: Read> Read for LimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.inner.read(buffer)?;
         let left = self.allowance.get().checked_sub(length as u64);
@@ -115,38 +115,39 @@ pub fn unpack(from: impl Read, directory: &Path) -> Result<(), BundleError> {
     if !from.fill_buf().map_err(BundleError::Open)?.starts_with(&GZIP_MAGIC) {
         return Err(BundleError::NotABundle);
     }
-    let allowance = &Cell::new(MAX_HEADER);
+    let allowance = &Cell::new(MAX_HEADER_BYTES);
     let inner = GzDecoder::new(from);
-    let mut archive = Archive::new(Metered { inner, allowance });
-    let mut bytes_left = MAX_BYTES;
-    for (count, entry) in archive.entries().map_err(damaged)?.enumerate() {
-        let mut entry = entry.map_err(damaged)?;
-        let name = entry.path().map_err(damaged)?.into_owned();
-        let inner = InnerPath::new(&name).ok_or_else(|| BundleError::Escapes(name.clone()))?;
+    let mut archive = Archive::new(LimitedReader { inner, allowance });
+    let mut bytes_left = MAX_UNPACKED_BYTES;
+    for (count, entry) in archive.entries().map_err(damaged_bundle_error)?.enumerate() {
+        let mut entry = entry.map_err(damaged_bundle_error)?;
+        let name = entry.path().map_err(damaged_bundle_error)?.into_owned();
+        let inner = SafeRelativePath::new(&name).ok_or_else(|| BundleError::Escapes(name.clone()))?;
         let target = directory.join(inner.as_path());
         let left = bytes_left.checked_sub(entry.size());
         bytes_left = left.filter(|_| count < MAX_ENTRIES).ok_or(BundleError::TooLarge)?;
         match entry.header().entry_type() {
-            EntryType::Directory => fs::create_dir_all(target).map_err(|error| not_created(&name, error))?,
+            EntryType::Directory => fs::create_dir_all(target).map_err(|error| entry_creation_error(&name, error))?,
             EntryType::Regular => {
-                let mode = entry.header().mode().map_err(damaged)?;
-                let file = create(&target, mode).map_err(|error| not_created(&name, error))?;
+                let mode = entry.header().mode().map_err(damaged_bundle_error)?;
+                let file =
+                    create_file_with_parents(&target, mode).map_err(|error| entry_creation_error(&name, error))?;
                 allowance.set(entry.size());
                 write_contents(&mut entry, file)?;
             }
             _ => return Err(BundleError::SpecialFile(name)),
         }
-        allowance.set(MAX_HEADER);
+        allowance.set(MAX_HEADER_BYTES);
     }
     // The checksum comes after the last entry.
-    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged_bundle_error)?;
     Ok(())
 }
 
 /// Copies an entry's contents to `file`. Read errors are reported as a damaged archive, and write errors (a full disk) separately.
 fn write_contents(entry: &mut impl Read, mut file: File) -> Result<(), BundleError> {
     let mut reader = BufReader::with_capacity(64 << 10, entry);
-    while let chunk @ [_, ..] = reader.fill_buf().map_err(damaged)? {
+    while let chunk @ [_, ..] = reader.fill_buf().map_err(damaged_bundle_error)? {
         file.write_all(chunk).map_err(BundleError::Unpack)?;
         let length = chunk.len();
         reader.consume(length);
@@ -154,10 +155,12 @@ fn write_contents(entry: &mut impl Read, mut file: File) -> Result<(), BundleErr
     Ok(())
 }
 
-fn not_created(name: &Path, error: io::Error) -> BundleError {
+fn entry_creation_error(name: &Path, error: io::Error) -> BundleError {
     use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, IsADirectory, NotADirectory};
     match error.kind() {
-        AlreadyExists | InvalidFilename | InvalidInput | IsADirectory | NotADirectory => damaged(naming(name, error)),
+        AlreadyExists | InvalidFilename | InvalidInput | IsADirectory | NotADirectory => {
+            damaged_bundle_error(error_with_path(name, error))
+        }
         _ => BundleError::Unpack(error),
     }
 }
@@ -166,7 +169,7 @@ fn not_created(name: &Path, error: io::Error) -> BundleError {
 mod tests {
     use super::*;
 
-    /// An archive whose only entry has a header that [`write`] would refuse, and no contents.
+    /// An archive whose only entry has a header that [`write_compressed_archive`] would refuse, and no contents.
     fn crafted(name: &str, kind: EntryType, size: u64) -> Vec<u8> {
         let mut header = Header::new_gnu();
         header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
@@ -176,7 +179,7 @@ mod tests {
         header.set_cksum();
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(header.as_bytes()).unwrap();
-        encoder.write_all(&[0; 2 * MAX_HEADER as usize]).unwrap();
+        encoder.write_all(&[0; 2 * MAX_HEADER_BYTES as usize]).unwrap();
         encoder.finish().unwrap()
     }
 
@@ -201,9 +204,9 @@ mod tests {
 
     #[test]
     fn sizes_are_checked_before_the_contents_are_read() {
-        let error = refusal(&crafted("x", EntryType::Regular, MAX_BYTES + 1));
+        let error = refusal(&crafted("x", EntryType::Regular, MAX_UNPACKED_BYTES + 1));
         assert!(matches!(error, BundleError::TooLarge), "{error}");
-        let error = refusal(&crafted("x", EntryType::GNULongName, MAX_BYTES));
+        let error = refusal(&crafted("x", EntryType::GNULongName, MAX_UNPACKED_BYTES));
         assert!(error.to_string().contains("a header is too long"), "{error}");
     }
 
@@ -211,8 +214,8 @@ mod tests {
     fn an_archive_comes_back_and_every_truncation_is_noticed() {
         let name = PathBuf::from("root").join("long".repeat(40));
         let mut bytes = Vec::new();
-        write(
-            &Entries::from([(name.clone(), Source::Bytes(b"contents".into()))]),
+        write_compressed_archive(
+            &ArchiveEntries::from([(name.clone(), EntryContents::Bytes(b"contents".into()))]),
             &mut bytes,
         )
         .unwrap();

@@ -14,19 +14,19 @@ use std::path::Path;
 const DT_NEEDED: u64 = 1;
 const DT_RPATH: u64 = 15;
 const DT_RUNPATH: u64 = 29;
-const ENTRY_SIZE: usize = 16;
+const DYNAMIC_ENTRY_BYTES: usize = 16;
 
 /// Patches an ELF file so that `LD_LIBRARY_PATH` finds the bundled libraries. A file that is not dynamically linked stays as it is.
-pub fn redirect(path: &Path, is_bundled: impl Fn(&Path) -> bool) -> io::Result<()> {
+pub fn patch_library_search(path: &Path, is_bundled: impl Fn(&Path) -> bool) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
-    for (offset, value) in changes(&file, is_bundled).unwrap_or_default() {
+    for (offset, value) in dynamic_section_patches(&file, is_bundled).unwrap_or_default() {
         file.write_all_at(&value.to_le_bytes(), offset)?;
     }
     Ok(())
 }
 
-/// The file offsets to change, each with its new value.
-fn changes(file: &File, is_bundled: impl Fn(&Path) -> bool) -> Option<Vec<(u64, u64)>> {
+/// The patches to an ELF file's dynamic section that make it load the bundled libraries: file offsets, each with its new value.
+fn dynamic_section_patches(file: &File, is_bundled: impl Fn(&Path) -> bool) -> Option<Vec<(u64, u64)>> {
     let data = ReadCache::new(file);
     let elf = object::File::parse(&data).ok()?;
     let strings = elf.section_by_name(".dynstr")?.data().ok()?;
@@ -36,7 +36,7 @@ fn changes(file: &File, is_bundled: impl Fn(&Path) -> bool) -> Option<Vec<(u64, 
     let entries = words.as_chunks::<2>().0.iter().map(|pair| pair.map(u64::from_le_bytes));
     let has_runpath = entries.clone().any(|[tag, _]| tag == DT_RUNPATH);
     let change = |(n, [tag, value]): (usize, [u64; 2])| {
-        let offset = start + (n * ENTRY_SIZE) as u64;
+        let offset = start + (n * DYNAMIC_ENTRY_BYTES) as u64;
         match tag {
             DT_RPATH if !has_runpath => Some((offset, DT_RUNPATH)),
             DT_NEEDED => {

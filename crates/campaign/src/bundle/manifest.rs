@@ -1,6 +1,6 @@
 //! `manifest.json`: what a bundle runs, and what the run must show.
 
-use super::environment::StackUse;
+use super::environment::ArgsAndEnvSize;
 use crate::program::hash::Fnv;
 use deadheat_confirm::{Client, Outcome, Run};
 use deadheat_model::HarmKind;
@@ -11,28 +11,28 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::{Component, Path, PathBuf};
 
 /// The version of the bundle format.
-pub const FORMAT: u32 = 1;
+pub const BUNDLE_FORMAT_VERSION: u32 = 1;
 
-/// The description of a bundle.
+/// The contents of a bundle's `manifest.json`: the finding, the command to run, and what a replay must show.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Manifest {
-    /// The version of the bundle format, which is [`FORMAT`] in a new bundle.
+pub struct BundleManifest {
+    /// The version of the bundle format, which is [`BUNDLE_FORMAT_VERSION`] in a new bundle.
     pub format: u32,
     /// The finding that the bundle reproduces.
     pub finding: Finding,
-    /// The executable.
-    pub program: InnerPath,
+    /// The path of the executable, below the bundle's `root/`.
+    pub program: SafeRelativePath,
     /// The name under which the program is started (`argv[0]`).
-    pub name: Word,
-    /// The arguments.
-    pub arguments: Vec<Word>,
+    pub name: SerdeOsString,
+    /// The program's command-line arguments.
+    pub arguments: Vec<SerdeOsString>,
     /// The working directory.
-    pub directory: InnerPath,
+    pub directory: SafeRelativePath,
     /// The environment variables that the run depends on.
-    pub environment: Vec<(Word, Word)>,
+    pub environment: Vec<(SerdeOsString, SerdeOsString)>,
     /// Further variables that the run depends on, but whose values are kept out of the bundle: the name and value length of each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub withheld: Vec<(Word, u16)>,
+    pub withheld: Vec<(SerdeOsString, u16)>,
     /// The shell command that prepares the run.
     pub setup: Option<String>,
     /// The client command to run against the program, if the program is a server.
@@ -42,61 +42,63 @@ pub struct Manifest {
     /// The random numbers and clock readings that input exploration chose for the program.
     pub values: Vec<(u32, Vec<Option<u8>>)>,
     /// The bundled shared libraries, in load order.
-    pub libraries: Vec<InnerPath>,
+    pub libraries: Vec<SafeRelativePath>,
     /// The bundled programs that the main program starts as child processes.
-    pub children: Vec<InnerPath>,
+    pub children: Vec<SafeRelativePath>,
     /// The libraries that are expected on the replaying machine, each with a hash of the recorded version.
     pub system_libraries: Vec<(String, u64)>,
     /// The absolute paths in the command and the environment that a replay rewrites, each with its target.
-    pub relocations: Vec<(Word, InnerPath)>,
+    pub relocations: Vec<(SerdeOsString, SafeRelativePath)>,
     /// The stack space that the original command and environment took.
-    pub stack: StackUse,
+    pub stack: ArgsAndEnvSize,
     /// The signature of the recorded run, which a replay must match.
-    pub expected: Signature,
+    pub expected: RunSignature,
 }
 
 /// An argument or a path. In JSON it is a string, or a list of bytes if it is not UTF-8.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(from = "Spelling", into = "Spelling")]
-pub struct Word(pub OsString);
+#[serde(from = "TextOrBytes", into = "TextOrBytes")]
+pub struct SerdeOsString(pub OsString);
 
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum Spelling {
+enum TextOrBytes {
     Text(String),
     Bytes(Vec<u8>),
 }
 
-impl From<Spelling> for Word {
-    fn from(spelling: Spelling) -> Word {
-        Word(match spelling {
-            Spelling::Text(text) => text.into(),
-            Spelling::Bytes(bytes) => OsString::from_vec(bytes),
+impl From<TextOrBytes> for SerdeOsString {
+    fn from(spelling: TextOrBytes) -> SerdeOsString {
+        SerdeOsString(match spelling {
+            TextOrBytes::Text(text) => text.into(),
+            TextOrBytes::Bytes(bytes) => OsString::from_vec(bytes),
         })
     }
 }
 
-impl From<Word> for Spelling {
-    fn from(word: Word) -> Spelling {
+impl From<SerdeOsString> for TextOrBytes {
+    fn from(word: SerdeOsString) -> TextOrBytes {
         let text = word.0.into_string();
-        text.map_or_else(|bytes| Spelling::Bytes(bytes.into_vec()), Spelling::Text)
+        text.map_or_else(|bytes| TextOrBytes::Bytes(bytes.into_vec()), TextOrBytes::Text)
     }
 }
 
 /// A relative path without `..`, which cannot leave the directory that it is joined to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "Word", into = "Word")]
-pub struct InnerPath(PathBuf);
+#[serde(try_from = "SerdeOsString", into = "SerdeOsString")]
+pub struct SafeRelativePath(PathBuf);
 
-impl InnerPath {
+impl SafeRelativePath {
     /// Validates a path read from a bundle. Returns `None` if it is absolute or contains `..`.
-    pub fn new(path: &Path) -> Option<InnerPath> {
+    pub fn new(path: &Path) -> Option<SafeRelativePath> {
         let is_inner = |part| matches!(part, Component::Normal(_) | Component::CurDir);
-        path.components().all(is_inner).then(|| InnerPath::mirroring(path))
+        path.components()
+            .all(is_inner)
+            .then(|| SafeRelativePath::from_absolute(path))
     }
 
     /// Maps an absolute path to its location below the bundle's `root/`. Bundles hold no links, so `..` is resolved lexically.
-    pub fn mirroring(path: &Path) -> InnerPath {
+    pub fn from_absolute(path: &Path) -> SafeRelativePath {
         let mut inner = PathBuf::new();
         for part in path.components() {
             match part {
@@ -105,7 +107,7 @@ impl InnerPath {
                 _ => {}
             }
         }
-        InnerPath(inner)
+        SafeRelativePath(inner)
     }
 
     /// The relative path.
@@ -113,35 +115,36 @@ impl InnerPath {
         &self.0
     }
 
-    /// The path on the machine that made the bundle.
-    pub fn original(&self) -> PathBuf {
+    /// The absolute path that this file had on the machine that made the bundle.
+    pub fn original_absolute_path(&self) -> PathBuf {
         Path::new("/").join(&self.0)
     }
 }
 
-impl TryFrom<Word> for InnerPath {
+impl TryFrom<SerdeOsString> for SafeRelativePath {
     type Error = String;
 
-    fn try_from(word: Word) -> Result<InnerPath, String> {
-        InnerPath::new(Path::new(&word.0)).ok_or_else(|| format!("the path {} leaves its directory", word.0.display()))
+    fn try_from(word: SerdeOsString) -> Result<SafeRelativePath, String> {
+        SafeRelativePath::new(Path::new(&word.0))
+            .ok_or_else(|| format!("the path {} leaves its directory", word.0.display()))
     }
 }
 
-impl From<InnerPath> for Word {
-    fn from(path: InnerPath) -> Word {
-        Word(path.0.into())
+impl From<SafeRelativePath> for SerdeOsString {
+    fn from(path: SafeRelativePath) -> SerdeOsString {
+        SerdeOsString(path.0.into())
     }
 }
 
-impl<T: AsRef<OsStr>> From<&T> for Word {
-    fn from(word: &T) -> Word {
-        Word(word.as_ref().into())
+impl<T: AsRef<OsStr>> From<&T> for SerdeOsString {
+    fn from(word: &T) -> SerdeOsString {
+        SerdeOsString(word.as_ref().into())
     }
 }
 
 /// The properties that two runs must share to count as the same execution. A signature contains no address and no path.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Signature {
+pub struct RunSignature {
     /// The hash of the schedule, or `None` if a client process makes the schedule vary between runs.
     pub schedule_hash: Option<u64>,
     /// How the run failed.
@@ -158,12 +161,12 @@ pub struct Signature {
     output: Option<u64>,
 }
 
-impl Signature {
-    /// The signature of a run that is meant to show a finding.
-    pub fn of(run: &Run, finding: &Finding) -> Signature {
+impl RunSignature {
+    /// Extracts from a run that is meant to show `finding` the properties that a replay must match.
+    pub fn from_run(run: &Run, finding: &Finding) -> RunSignature {
         let (records, outcome, is_exact) = (&run.records, Outcome::of(run), !finding.varies);
         let by_oracle = finding.harm.as_ref().is_some_and(|harm| harm.kind == HarmKind::Check);
-        Signature {
+        RunSignature {
             schedule_hash: records.schedule_hash().filter(|_| is_exact),
             failure: outcome.as_harm().map(|harm| harm.kind).filter(|_| is_exact),
             status: match outcome {

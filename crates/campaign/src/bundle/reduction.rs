@@ -5,7 +5,11 @@
 
 /// Returns a subset of `items` that `passes` accepts, given that it accepts the whole set. No single item can be dropped from the subset,
 /// unless the limit of `tests_left` tests was reached first.
-pub fn needed<T: Clone>(mut items: Vec<T>, mut tests_left: usize, mut passes: impl FnMut(&[T]) -> bool) -> Vec<T> {
+pub fn minimal_passing_subset<T: Clone>(
+    mut items: Vec<T>,
+    mut tests_left: usize,
+    mut passes: impl FnMut(&[T]) -> bool,
+) -> Vec<T> {
     let mut size = items.len();
     while size > 0 {
         let mut start = 0;
@@ -31,7 +35,7 @@ mod tests {
     fn exactly_the_needed_items_remain() {
         for wanted in [&[][..], &[0], &[99], &[3, 4, 50]] {
             let passes = |items: &[u32]| wanted.iter().all(|item| items.contains(item));
-            assert_eq!(needed((0..100).collect(), 50, passes), wanted);
+            assert_eq!(minimal_passing_subset((0..100).collect(), 50, passes), wanted);
         }
     }
 }

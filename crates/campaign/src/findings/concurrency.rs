@@ -1,4 +1,4 @@
-//! The concurrency coverage of one run.
+//! Measures the concurrency coverage of one run: which source lines and functions ran concurrently, and which locks were contended.
 
 use crate::findings::describe::Names;
 use crate::program::context::Context;
@@ -6,37 +6,43 @@ use crate::program::site_index::SiteIndex;
 use crate::program::user_lines;
 use deadheat_confirm::Stage;
 use deadheat_report::call::{Call, Effect, is_statement};
-use deadheat_report::concurrency::functions::{Function, Functions, Group};
-use deadheat_report::concurrency::{Concurrency, Files};
+use deadheat_report::concurrency::functions::{Function, FunctionCoverage, FunctionIndexSet};
+use deadheat_report::concurrency::{ConcurrencyCoverage, Files};
 use deadheat_report::finding::Frame;
 use deadheat_report::words;
-use deadheat_wire::details::{SampledUse, Sharing};
+use deadheat_wire::details::{SampledAccessesFromStack, Sharing};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// Name suffixes of functions that construct or destroy an object, which no other thread may use at that time.
-const LIFETIME_WORDS: [&str; 12] = [
+const CTOR_DTOR_NAME_SUFFIXES: [&str; 12] = [
     "new", "init", "create", "default", "build", "builder", "destroy", "free", "drop", "fini", "deinit", "cleanup",
 ];
 
-/// Runs the program once and measures its concurrency coverage. `sites` are read again if the run loaded different modules.
-pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harness_thread: bool) -> Concurrency {
+/// Runs the program once and measures which lines and functions ran concurrently. `sites`, the index of instrumented statements, is read
+/// again if the run loaded different modules.
+pub fn measure_concurrency_coverage(
+    stage: &Stage,
+    sites: &Arc<SiteIndex>,
+    ending: Ending,
+    has_harness_thread: bool,
+) -> ConcurrencyCoverage {
     let mut plan = Plan::new(Mode::Schedule, Policy::Fifo).with_ending(ending);
     plan.extension.second.records_contention = true;
     let records = stage.executor().repeat(&plan).map(|run| run.records);
     let Some(records) = records.ok().filter(|records| !records.sharing.is_empty()) else {
-        return Concurrency::unmeasured();
+        return ConcurrencyCoverage::unmeasured();
     };
     let sites = match sites.is_of(&records.modules) {
         true => sites.clone(),
         false => SiteIndex::read(&records.modules).into(),
     };
-    let mut coverage = Concurrency {
+    let mut coverage = ConcurrencyCoverage {
         measured: 1,
         programs: vec![sites.user_lines()],
-        ..Concurrency::default()
+        ..ConcurrencyCoverage::default()
     };
     let mut names = Names::new(&sites);
     for calls in &records.contention {
@@ -46,7 +52,7 @@ pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harnes
             // The locks and atomics inside other calls, such as `thread::spawn`, are not the user's to test.
             let is_users = |call: &Call| call.callee.is_none() || call.effect == Some(Effect::Locks);
             if let Some(own) = Call::of(&described.stack(&call.stack, call.is_atomic), true).filter(is_users) {
-                let line = user_lines::entry(&mut coverage.reached, &own.at);
+                let line = user_lines::line_coverage_entry(&mut coverage.reached, &own.at);
                 line.contended = line.contended.max(Some(call.is_contended.into()));
             }
         }
@@ -55,7 +61,7 @@ pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harnes
         let context = Context::of(&records, sharing.process);
         let mut described = names.of(&context);
         let mut known: HashMap<(u64, bool), Vec<Frame>> = HashMap::new();
-        let mut user_frames = |one: &SampledUse| {
+        let mut user_frames = |one: &SampledAccessesFromStack| {
             let mut stack = Vec::new();
             for (depth, address) in one.stack.iter().enumerate() {
                 let at_site = one.at_site && depth == 0;
@@ -70,31 +76,33 @@ pub fn measure(stage: &Stage, sites: &Arc<SiteIndex>, ending: Ending, has_harnes
         let stacks: Vec<Vec<Frame>> = sharing.record.uses.iter().map(&mut user_frames).collect();
         // The main thread of such a harness only waits for the test.
         let counted = !u64::from(has_harness_thread);
-        add_lines(&mut coverage.reached, &sharing.record, &stacks, counted);
-        coverage.functions.take_in(functions(&sharing.record, &stacks));
+        mark_concurrent_lines(&mut coverage.reached, &sharing.record, &stacks, counted);
+        coverage
+            .functions
+            .merge(function_concurrency_coverage(&sharing.record, &stacks));
         coverage.dropped += sharing.record.dropped;
     }
     coverage
 }
 
 /// Marks the lines that ran concurrently with a thread in the bit set `counted`. The caller of a lock wrapper is marked too.
-fn add_lines(files: &mut Files, sharing: &Sharing, stacks: &[Vec<Frame>], counted: u64) {
+fn mark_concurrent_lines(files: &mut Files, sharing: &Sharing, stacks: &[Vec<Frame>], counted: u64) {
     for (one, stack) in sharing.uses.iter().zip(stacks) {
         if one.threads.iter().any(|(_, others)| others & counted != 0) {
             let caller = Call::of(stack, true).map(|call| call.at);
             for frame in stack.first().into_iter().chain(&caller) {
-                user_lines::entry(files, frame).concurrent = 1;
+                user_lines::line_coverage_entry(files, frame).concurrent = 1;
             }
         }
     }
 }
 
 /// Computes which functions of one process share state and which ran concurrently. `stacks` has the user's frames of each sampled use.
-fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
-    let mut result = Functions::default();
+fn function_concurrency_coverage(sharing: &Sharing, stacks: &[Vec<Frame>]) -> FunctionCoverage {
+    let mut result = FunctionCoverage::default();
     let mut numbers: HashMap<(String, String), u32> = HashMap::new();
     let mut number_of = |frame: &Frame| {
-        let (file, function) = (user_lines::path(frame), words::short(&frame.function));
+        let (file, function) = (user_lines::normalised_source_path(frame), words::short(&frame.function));
         let next = result.all.len() as u32;
         let (number, line) = (
             *numbers.entry((file.clone(), function.clone())).or_insert(next),
@@ -112,10 +120,14 @@ fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
     for stack in stacks {
         let own = Call::of(stack, true).and_then(|call| stack.iter().position(|frame| *frame == call.at));
         let frames = &stack[own.unwrap_or(stack.len())..];
-        let product = &frames[..frames.iter().position(is_test).unwrap_or(frames.len())];
+        let product = &frames[..frames.iter().position(is_test_frame).unwrap_or(frames.len())];
         // A caller further out may be the constructor of another object, which uses this one.
         let mut near = product.iter().take(2);
-        let is_lifetime = near.any(|frame| *roles.entry(&frame.function).or_insert_with(|| makes_or_ends(frame)));
+        let is_lifetime = near.any(|frame| {
+            *roles
+                .entry(&frame.function)
+                .or_insert_with(|| is_constructor_or_destructor(frame))
+        });
         let own = product.first().filter(|_| !is_lifetime).map(&mut number_of);
         users.push(own.map(|own| (own, product.get(1).map(&mut number_of))));
     }
@@ -126,12 +138,13 @@ fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
             .zip(&users)
             .filter_map(|(one, user)| Some((one, (*user)?)))
     };
-    let synchronising: Group = described()
+    let synchronising: FunctionIndexSet = described()
         .filter(|(one, _)| one.synchronises)
         .map(|(_, (own, _))| own)
         .collect();
     for state in &sharing.states {
-        let (mut writers, mut all, mut is_shared) = (Group::new(), Group::new(), state.has_two_threads);
+        let (mut writers, mut all, mut is_shared) =
+            (FunctionIndexSet::new(), FunctionIndexSet::new(), state.has_two_threads);
         for number in state.uses.iter().map(|number| *number as usize) {
             if let (Some(one), Some(Some((own, caller)))) = (sharing.uses.get(number), users.get(number)) {
                 all.insert(*own);
@@ -145,7 +158,7 @@ fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
             .states
             .extend((is_shared && !writers.is_empty()).then_some((writers, all)));
     }
-    let mut beside: BTreeMap<(u8, u8), Group> = BTreeMap::new();
+    let mut beside: BTreeMap<(u8, u8), FunctionIndexSet> = BTreeMap::new();
     for (one, (own, _)) in described() {
         for (thread, others) in &one.threads {
             for other in (0..64).filter(|other| others & 1 << other != 0) {
@@ -163,7 +176,7 @@ fn functions(sharing: &Sharing, stacks: &[Vec<Frame>]) -> Functions {
 }
 
 /// Whether a frame belongs to a test, by the names of its function, its file and the file's directory.
-fn is_test(frame: &Frame) -> bool {
+fn is_test_frame(frame: &Frame) -> bool {
     let names_test = |name: &str| {
         let mut words = name.split(|c: char| !c.is_ascii_alphabetic());
         words.any(|word| {
@@ -186,7 +199,7 @@ fn is_test(frame: &Frame) -> bool {
 }
 
 /// Whether a function is a constructor or a destructor, by its name.
-fn makes_or_ends(frame: &Frame) -> bool {
+fn is_constructor_or_destructor(frame: &Frame) -> bool {
     let name = words::short(&frame.function);
     let mut parts = name
         .rsplit("::")
@@ -197,5 +210,5 @@ fn makes_or_ends(frame: &Frame) -> bool {
     Some(own) == class
         || own.starts_with('~')
         || own.starts_with("with_")
-        || LIFETIME_WORDS.contains(&&*word.to_lowercase())
+        || CTOR_DTOR_NAME_SUFFIXES.contains(&&*word.to_lowercase())
 }

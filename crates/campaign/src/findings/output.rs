@@ -1,11 +1,11 @@
 //! Extracts the lines of a failing program's output that explain its failure.
 
-use deadheat_confirm::failed_checks::is_failed_check;
+use deadheat_confirm::failed_checks::is_failed_check_line;
 use deadheat_confirm::{Outcome, Run};
 
 /// The maximum number of output lines that a finding quotes.
-const LINES: usize = 8;
-const COLUMNS: usize = 200;
+const MAX_QUOTED_LINES: usize = 8;
+const MAX_QUOTED_LINE_CHARS: usize = 200;
 
 /// The text without the escape sequences that set colours.
 pub fn without_colours(text: &str) -> String {
@@ -22,7 +22,7 @@ pub fn of_failure(run: &Run) -> Vec<String> {
         let text = without_colours(text);
         let filled = text.lines().filter(|line| !line.trim().is_empty());
         filled
-            .map(|line| line.trim_end().chars().take(COLUMNS).collect())
+            .map(|line| line.trim_end().chars().take(MAX_QUOTED_LINE_CHARS).collect())
             .collect()
     };
     let (stdout, stderr) = (lines(&stdout), lines(&stderr));
@@ -33,19 +33,21 @@ pub fn of_failure(run: &Run) -> Vec<String> {
             let is_it = |line: &String| line.ends_with(&format!(" panicked at {place}:"));
             // The failure's text has the place and the first line of the message.
             let rest = both().skip_while(|line| !is_it(line)).skip(2);
-            rest.take_while(|line| line.starts_with(' ')).take(LINES).collect()
+            rest.take_while(|line| line.starts_with(' '))
+                .take(MAX_QUOTED_LINES)
+                .collect()
         }
         // The test has noticed the deadlock by a time limit.
         Outcome::Deadlock if matches!(run.end, deadheat_confirm::End::Signal(_)) => {
             Vec::from_iter(stderr.last().cloned())
         }
         outcome if matches!(outcome, Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_)) || outcome.is_trap() => {
-            let message = both().skip_while(|line| !is_failed_check(line));
+            let message = both().skip_while(|line| !is_failed_check_line(line));
             let message = message.take_while(|line| !line.starts_with("[ ") && !line.starts_with("====="));
-            let message: Vec<String> = message.take(LINES).collect();
+            let message: Vec<String> = message.take(MAX_QUOTED_LINES).collect();
             let last = if stderr.is_empty() { &stdout } else { &stderr };
             match message.is_empty() {
-                true => last[last.len().saturating_sub(LINES)..].to_vec(),
+                true => last[last.len().saturating_sub(MAX_QUOTED_LINES)..].to_vec(),
                 false => message,
             }
         }

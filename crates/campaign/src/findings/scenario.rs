@@ -1,4 +1,5 @@
-//! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
+//! Describes a finding of a generated test: its scenario (the calls that each thread makes), and the operations to which its violation,
+//! such as a result that is not linearizable, is attributed.
 
 use deadheat_api::protocol::check::{Specification, Verdict, is_failure, is_final};
 use deadheat_api::protocol::description::{Description, Domain, Operation};
@@ -9,12 +10,12 @@ use deadheat_report::Finding;
 use deadheat_report::scenario::{Call, Exemption, Outcome, Scenario, Source, Violation, regression_test};
 use std::collections::BTreeSet;
 
-/// The maximum number of distinct outcomes of serial runs that a finding keeps.
-const MAX_ALLOWED: usize = 64;
-const MAX_EXEMPTIONS: usize = 2;
+/// The maximum number of distinct outcomes of serial runs, which make the same calls one at a time, that a finding lists as allowed.
+const MAX_LISTED_SERIAL_OUTCOMES: usize = 64;
+const MAX_SUGGESTED_EXEMPTIONS: usize = 2;
 
-/// The violation, if any, that was found by comparing a concurrent run with the serial runs of its scenario.
-pub fn violation(run: &Run) -> Option<Violation> {
+/// The violation, if any, that was found by comparing a concurrent run with serial runs of the same calls.
+pub fn violation_of_run(run: &Run) -> Option<Violation> {
     match run.records.generated.verdict? {
         Verdict::WrongResults => Some(Violation::NotLinearizable),
         Verdict::Blocked => Some(Violation::Blocked),
@@ -23,7 +24,7 @@ pub fn violation(run: &Run) -> Option<Violation> {
     }
 }
 
-fn outcomes(history: &History) -> Vec<Outcome> {
+fn call_outcomes(history: &History) -> Vec<Outcome> {
     let outcome = |entry: &history::Entry| match &entry.outcome {
         history::Outcome::NotCalled => Outcome::NotCalled,
         history::Outcome::Pending => Outcome::Pending,
@@ -34,19 +35,21 @@ fn outcomes(history: &History) -> Vec<Outcome> {
 }
 
 /// The text of a call's result up to its first digit. The number is cut off because it may be a payload value.
-fn beginning(result: &str) -> &str {
+fn prefix_before_first_digit(result: &str) -> &str {
     result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default()
 }
 
-/// Whether a result, or the first part of a tuple, usually means "not now". This only decides how a violation is reported.
-fn may_be_failure(arguments: &[Domain], result: &str) -> bool {
+/// Whether a call's result, or the first part of a tuple, usually means that the call failed for now, as `None` or an error does. This only
+/// decides how a violation is reported.
+fn looks_like_failed_call(arguments: &[Domain], result: &str) -> bool {
     // An operation that takes a payload returns the value that it has replaced or refused, so `None` is its success.
     let has_added = result == "None" && arguments.contains(&Domain::Unique);
     !has_added && is_failure(result.trim_start_matches('('))
 }
 
-/// The operation name that exemption rules use. The `.poll` and `.await` operations of a future use the future's name.
-fn rule_name(test: &Description, operation: usize) -> &str {
+/// The name by which exemption rules, which relax the linearizability check, refer to an operation. The `.poll` and `.await` operations of
+/// a future use the future's name.
+fn operation_name_in_rules(test: &Description, operation: usize) -> &str {
     let name = &*test.operations[operation].name;
     let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
     future
@@ -54,21 +57,28 @@ fn rule_name(test: &Description, operation: usize) -> &str {
         .unwrap_or(name)
 }
 
-/// The exemption rules each of which would alone make the run's wrong results pass. The narrowest rules come first.
-fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
+/// The exemption rules (relaxations of the linearizability check) each of which would alone make the run's wrong results pass. The
+/// narrowest rules come first.
+fn exemptions_that_make_run_pass(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     let test = &executed.test.description;
     let passes = |change: &dyn Fn(&mut Description)| {
         let mut rules = test.clone();
         change(&mut rules);
-        matches!(executed.verdict(stage, &rules, &[]), Verdict::Allowed | Verdict::Leak)
+        matches!(
+            executed.check_against_serial_runs(stage, &rules, &[]),
+            Verdict::Allowed | Verdict::Leak
+        )
     };
     let (mut failing, mut ignored, mut tried) = (Vec::new(), Vec::new(), BTreeSet::new());
     for ((_, call), entry) in executed.scenario.calls().zip(&executed.history.entries) {
         let (history::Outcome::Returned(result), own) = (&entry.outcome, call.operation) else {
             continue;
         };
-        let (operation, result) = (rule_name(test, own).to_owned(), beginning(result).to_owned());
-        if may_be_failure(&test.operations[own].arguments, &result)
+        let (operation, result) = (
+            operation_name_in_rules(test, own).to_owned(),
+            prefix_before_first_digit(result).to_owned(),
+        );
+        if looks_like_failed_call(&test.operations[own].arguments, &result)
             && tried.insert((own, Some(result.clone())))
             && passes(&|rules| rules.operations[own].failures.push(result.clone()))
         {
@@ -83,7 +93,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
 }
 
 /// Whether a call only observes the data structure: it adds nothing, and repeating it at once gives the same result.
-fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
+fn is_read_only_call(stage: &Stage, executed: &Executed, number: usize) -> bool {
     let (scenario, test) = (&executed.scenario, &executed.test.description);
     let Some((part, call)) = scenario.calls().nth(number) else {
         return false;
@@ -98,7 +108,7 @@ fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
     let mut both = [orders::first(&twice), orders::last(&twice)].into_iter();
     both.all(|order| {
         stage
-            .serial(&executed.test)
+            .serial_run_provider(&executed.test)
             .run(&twice, &order, &[])
             .is_some_and(is_same)
     })
@@ -106,9 +116,14 @@ fn only_observes(stage: &Stage, executed: &Executed, number: usize) -> bool {
 
 /// Returns the operations whose results are not atomic, if nothing else is wrong: while overlapping another call, they observed a state
 /// that never existed, or failed without an effect. The data structure's state is then still correct.
-pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
+pub fn non_atomic_operations(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
     let (test, history) = (&executed.test.description, &executed.history);
-    let passes = |calls: &[usize]| matches!(executed.verdict(stage, test, calls), Verdict::Allowed | Verdict::Leak);
+    let passes = |calls: &[usize]| {
+        matches!(
+            executed.check_against_serial_runs(stage, test, calls),
+            Verdict::Allowed | Verdict::Leak
+        )
+    };
     let operations = Vec::from_iter(executed.scenario.calls().map(|(_, call)| call.operation));
     // A caller loses a value if a lookup misses its key, or if a call reports that the structure is closed.
     let is_lookup = |operation: &Operation| {
@@ -120,8 +135,8 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
         history::Outcome::Returned(result) if is_final(result) => false,
         history::Outcome::Returned(result) if result != "()" && history.overlaps(*number) => {
             let mut alike = (0..operations.len()).filter(|other| operations[*other] == operations[*number]);
-            may_be_failure(&test.operations[operations[*number]].arguments, result)
-                || alike.all(|call| only_observes(stage, executed, call))
+            looks_like_failed_call(&test.operations[operations[*number]].arguments, result)
+                || alike.all(|call| is_read_only_call(stage, executed, call))
         }
         _ => false,
     };
@@ -133,23 +148,26 @@ pub fn not_atomic(stage: &Stage, executed: &Executed) -> Option<Vec<String>> {
         .calls()
         .enumerate()
         .filter(|(number, _)| excused.contains(number));
-    let names = BTreeSet::from_iter(calls.map(|(_, (_, call))| rule_name(test, call.operation).to_owned()));
+    let names =
+        BTreeSet::from_iter(calls.map(|(_, (_, call))| operation_name_in_rules(test, call.operation).to_owned()));
     Some(names.into_iter().collect())
 }
 
 /// Whether no serial order gives the results of these operations, whatever the other calls return. An example is an empty queue after a
 /// finished push. Callers rely on such results more often than on those that only contradict other results.
-pub fn is_plainly_wrong(stage: &Stage, executed: &Executed, operations: &[String]) -> bool {
+pub fn are_results_wrong_in_isolation(stage: &Stage, executed: &Executed, operations: &[String]) -> bool {
     let test = &executed.test.description;
     let mut rules = test.clone();
     for (number, operation) in rules.operations.iter_mut().enumerate() {
-        operation.is_ignored |= !operations.iter().any(|name| name == rule_name(test, number));
+        operation.is_ignored |= !operations
+            .iter()
+            .any(|name| name == operation_name_in_rules(test, number));
     }
-    executed.verdict(stage, &rules, &[]) == Verdict::WrongResults
+    executed.check_against_serial_runs(stage, &rules, &[]) == Verdict::WrongResults
 }
 
-/// The operations to which a violation is attributed, and the rules that would allow it.
-pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<String>, Vec<Exemption>) {
+/// The operations to which a generated test's violation is attributed, and the exemption rules that would make the check accept it.
+pub fn attribute_violation(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<String>, Vec<Exemption>) {
     let calls = || executed.scenario.calls().zip(&executed.history.entries);
     let name = |operation: usize| executed.test.description.operations[operation].name.clone();
     let (blamed, mut exemptions): (BTreeSet<String>, _) = match violation {
@@ -158,7 +176,7 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
             let pending = calls().filter(|(_, entry)| entry.outcome == history::Outcome::Pending);
             (pending.map(|((_, call), _)| name(call.operation)).collect(), Vec::new())
         }
-        Violation::NotLinearizable => match exemptions(stage, executed) {
+        Violation::NotLinearizable => match exemptions_that_make_run_pass(stage, executed) {
             none if none.is_empty() => {
                 let concurrent = executed.scenario.threads().iter().flatten();
                 (
@@ -177,8 +195,8 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
                 };
                 let named = calls().filter_map(|((_, call), entry)| match &entry.outcome {
                     history::Outcome::Returned(result) => {
-                        let operation = rule_name(&executed.test.description, call.operation);
-                        is_named(operation).then(|| format!("{operation} -> {}", beginning(result)))
+                        let operation = operation_name_in_rules(&executed.test.description, call.operation);
+                        is_named(operation).then(|| format!("{operation} -> {}", prefix_before_first_digit(result)))
                     }
                     _ => None,
                 });
@@ -190,12 +208,12 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
     };
     // A caller does not try again after such a result, so allowing it would hide lost values.
     exemptions.retain(|own| !matches!(own, Exemption::MayFail { result, .. } if is_final(result)));
-    exemptions.truncate(MAX_EXEMPTIONS);
+    exemptions.truncate(MAX_SUGGESTED_EXEMPTIONS);
     (blamed.into_iter().collect(), exemptions)
 }
 
 /// Chooses pairs of calls that were ordered in real time, such that every serial run with the same results reverses one of them.
-fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
+fn violated_real_time_orders(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
     let reverses = |run: &History, &(a, b): &(usize, usize)| is_before(run.entries[b].called, run.entries[a].called);
     let calls = 0..history.entries.len();
@@ -205,7 +223,7 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
         Vec::from_iter(
             serial
                 .iter()
-                .filter(|run| outcomes(run) == outcomes(history) && run.restarted.is_none()),
+                .filter(|run| call_outcomes(run) == call_outcomes(history) && run.restarted.is_none()),
         ),
         Vec::new(),
     );
@@ -222,12 +240,12 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
 }
 
 /// Describes the scenario (the calls of each thread and their results) of the run that shows this finding.
-pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
-    let (test, violation) = (&executed.test.description, violation(run));
+pub fn describe_scenario(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
+    let (test, violation) = (&executed.test.description, violation_of_run(run));
     // A call may also stay blocked because another has failed without a reason.
     let may_be_minor =
         violation.is_some_and(|own| own != Violation::Leak) && finding.freed.is_none() && finding.accesses.is_empty();
-    let only_not_atomic = may_be_minor && not_atomic(stage, executed).is_some();
+    let only_not_atomic = may_be_minor && non_atomic_operations(stage, executed).is_some();
     let violation = violation.map(|own| {
         if only_not_atomic {
             Violation::NotLinearizable
@@ -236,18 +254,24 @@ pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> S
         }
     });
     let serial = violation
-        .and_then(|_| stage.serial(&executed.test).all(&executed.scenario))
+        .and_then(|_| {
+            stage
+                .serial_run_provider(&executed.test)
+                .run_all_call_orders(&executed.scenario)
+        })
         .unwrap_or_default();
     let (blamed, mut exemptions) = violation
-        .map(|violation| blame(stage, executed, violation))
+        .map(|violation| attribute_violation(stage, executed, violation))
         .unwrap_or_default();
-    let alike = serial.iter().filter(|run| outcomes(run) == outcomes(&executed.history));
+    let alike = serial
+        .iter()
+        .filter(|run| call_outcomes(run) == call_outcomes(&executed.history));
     let restarted = alike.filter_map(|run| run.restarted.as_ref()).next();
     if let Some((_, call)) = restarted.and_then(|(call, _)| executed.scenario.calls().nth(*call)) {
-        let operation = rule_name(test, call.operation).into();
+        let operation = operation_name_in_rules(test, call.operation).into();
         exemptions.push(Exemption::MayBlock { operation });
     }
-    let calls = executed.scenario.calls().zip(outcomes(&executed.history));
+    let calls = executed.scenario.calls().zip(call_outcomes(&executed.history));
     let stacks = finding
         .accesses
         .iter()
@@ -282,12 +306,12 @@ pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> S
         allowed: serial
             .iter()
             .filter(|run| run.restarted.is_none())
-            .map(outcomes)
+            .map(call_outcomes)
             .collect::<BTreeSet<_>>()
             .into_iter()
-            .take(MAX_ALLOWED)
+            .take(MAX_LISTED_SERIAL_OUTCOMES)
             .collect(),
-        order: broken_order(&executed.history, &serial),
+        order: violated_real_time_orders(&executed.history, &serial),
         exemptions,
         test: test
             .scenarios
@@ -305,8 +329,8 @@ mod tests {
     #[test]
     fn none_is_no_failure_of_an_operation_that_takes_a_payload() {
         let (insert, get) = ([Domain::Range(1, 3), Domain::Unique], [Domain::Range(1, 3)]);
-        assert!(!may_be_failure(&insert, "None"));
-        assert!(may_be_failure(&insert, "Err(Full("));
-        assert!(may_be_failure(&get, "None"));
+        assert!(!looks_like_failed_call(&insert, "None"));
+        assert!(looks_like_failed_call(&insert, "Err(Full("));
+        assert!(looks_like_failed_call(&get, "None"));
     }
 }

@@ -9,7 +9,7 @@ use deadheat_report::task::Task;
 use deadheat_wire::record::{Contended, Held, Waiting};
 
 /// The maximum number of async tasks that a finding lists.
-const MAX_TASKS: usize = 32;
+const MAX_LISTED_ASYNC_TASKS: usize = 32;
 
 /// The waiting threads and suspended tasks at the end of a run that deadlocked or hung.
 pub(crate) struct Stuck {
@@ -21,7 +21,8 @@ pub(crate) struct Stuck {
 }
 
 impl Stuck {
-    /// Collects the waiting threads and tasks of the proof's run. Returns `None` if the run neither deadlocked nor hung.
+    /// Collects the waiting threads and async tasks of the run that reproduced a finding. Returns `None` if the run neither deadlocked nor
+    /// hung.
     pub fn of(names: &mut Names<'_>, shown: &Proof) -> Option<Stuck> {
         let records = &shown.run.records;
         let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
@@ -30,18 +31,20 @@ impl Stuck {
         let mut described = names.of(&context);
         let mut threads = threads.clone();
         for contended in records.contended.iter().filter(|of| of.process == process) {
-            name_lock(&mut described, &mut threads, contended);
+            relabel_futex_as_lock_wait(&mut described, &mut threads, contended);
         }
-        (0..threads.len()).for_each(|index| name_semaphore(&mut described, &mut threads, index));
+        (0..threads.len()).for_each(|index| relabel_as_semaphore_wait(&mut described, &mut threads, index));
         let suspended = records.suspended.iter().filter(|of| of.process == process);
         let trace = shown.story.as_ref().filter(|trace| trace.process == process);
         // Only a traced run knows the tasks' blocks.
         let mut tasks = match trace.filter(|trace| !trace.suspended.is_empty()) {
-            Some(traced) => super::tasks::suspended(&mut described, traced.suspended.iter(), trace),
-            None => super::tasks::suspended(&mut described, suspended.map(|task| &task.record), trace),
+            Some(traced) => super::tasks::describe_suspended_tasks(&mut described, traced.suspended.iter(), trace),
+            None => super::tasks::describe_suspended_tasks(&mut described, suspended.map(|task| &task.record), trace),
         };
-        tasks.truncate(MAX_TASKS);
-        let sleeps_in_lock = threads.iter().any(|thread| is_in_slow_path(&mut described, thread));
+        tasks.truncate(MAX_LISTED_ASYNC_TASKS);
+        let sleeps_in_lock = threads
+            .iter()
+            .any(|thread| is_in_lock_slow_path(&mut described, thread));
         Some(Stuck {
             process,
             threads,
@@ -51,15 +54,16 @@ impl Stuck {
     }
 }
 
-fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
-    let is_slow_path =
-        |frame: &Frame| Known::LockSlowPath.is_in(&frame.function) || Known::LibraryLock.starts(&frame.function);
+fn is_in_lock_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
+    let is_slow_path = |frame: &Frame| {
+        Known::LockSlowPath.has_pattern_in(&frame.function) || Known::LibraryLock.starts(&frame.function)
+    };
     described.stack(&thread.stack, false).iter().any(is_slow_path)
 }
 
 /// Relabels a thread's wait for a lock as a wait for a semaphore where its stack shows one. A semaphore built on an atomic word looks like
 /// a lock held by its last taker. It stays a lock only if that is another thread, which itself waits for a lock.
-fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index: usize) {
+fn relabel_as_semaphore_wait(described: &mut Described<'_>, threads: &mut [Waiting], index: usize) {
     let waiter = &threads[index];
     let WaitReason::Object(ObjectKind::LockWord, word) = waiter.reason else {
         return;
@@ -68,7 +72,7 @@ fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index:
     let holder = threads
         .iter()
         .find(|t| Some(t.thread) == waiter.holder && t.thread != waiter.thread);
-    let is_semaphore = |frame: &Frame| Known::Semaphore.is_in(&frame.function);
+    let is_semaphore = |frame: &Frame| Known::Semaphore.has_pattern_in(&frame.function);
     if holder.is_some_and(awaits_lock) || !described.stack(&waiter.stack, false).iter().any(is_semaphore) {
         return;
     }
@@ -79,11 +83,11 @@ fn name_semaphore(described: &mut Described<'_>, threads: &mut [Waiting], index:
 }
 
 /// If a thread sleeps in the slow path of a lock, records it as waiting for that lock instead of the underlying futex.
-fn name_lock(described: &mut Described<'_>, threads: &mut [Waiting], contended: &Contended) {
+fn relabel_futex_as_lock_wait(described: &mut Described<'_>, threads: &mut [Waiting], contended: &Contended) {
     let Some(sleeper) = threads.iter_mut().find(|t| t.thread == contended.thread) else {
         return;
     };
-    if sleeper.holder.is_some() || !is_in_slow_path(described, sleeper) {
+    if sleeper.holder.is_some() || !is_in_lock_slow_path(described, sleeper) {
         return;
     }
     sleeper.reason = WaitReason::Object(ObjectKind::LockWord, contended.lock);

@@ -7,7 +7,7 @@ use crate::findings::describe::Described;
 use deadheat_confirm::minimise::Story;
 use deadheat_confirm::records::StepDetails;
 use deadheat_report::finding::{Event, Frame};
-use deadheat_report::task::{self, Holder, Suspension, Task};
+use deadheat_report::task::{self, Holder, SuspendedFunction, Task};
 use deadheat_report::trace::TracedTask;
 use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::record::{Memory, Step};
@@ -19,9 +19,9 @@ pub(super) fn number(details: &StepDetails, block: Option<u64>) -> Option<u32> {
     Some(details.tasks.iter().rposition(is_it)? as u32 + 1)
 }
 
-fn spawned(described: &mut Described<'_>, block: &Memory) -> Vec<Frame> {
+fn task_spawn_stack(described: &mut Described<'_>, block: &Memory) -> Vec<Frame> {
     match block {
-        Memory::Heap { stack, .. } => task::spawn_stack(described.stack(stack, false)),
+        Memory::Heap { stack, .. } => task::spawn_stack_from_allocation(described.stack(stack, false)),
         _ => Vec::new(),
     }
 }
@@ -31,31 +31,34 @@ pub(super) fn traced(described: &mut Described<'_>, details: &StepDetails, event
     let numbers: BTreeSet<u32> = events.iter().filter_map(|event| event.task).collect();
     let task = |number: u32| TracedTask {
         number,
-        spawned: spawned(described, &details.tasks[number as usize - 1]),
+        spawned: task_spawn_stack(described, &details.tasks[number as usize - 1]),
     };
     numbers.into_iter().map(task).collect()
 }
 
 /// The suspended async tasks of a deadlocked or hung run, with the holders of the locks they await if the trace shows them.
-pub(super) fn suspended<'a>(
+pub(super) fn describe_suspended_tasks<'a>(
     described: &mut Described<'_>,
     recorded: impl Iterator<Item = &'a SuspendedTask>,
     trace: Option<&Story>,
 ) -> Vec<Task> {
-    let mut tasks = Task::all(recorded.map(|task| {
+    let mut tasks = Task::from_suspended_functions(recorded.map(|task| {
         let block = match task.memory {
             Memory::Heap { start, .. } => Some(start),
             _ => None,
         };
-        Suspension {
+        SuspendedFunction {
             stack: described.stack(&task.stack, false),
             number: trace.and_then(|trace| number(&trace.details, block)),
-            spawned: spawned(described, &task.memory),
+            spawned: task_spawn_stack(described, &task.memory),
         }
     }));
     if let Some(trace) = trace.filter(|trace| !tasks.is_empty() && !trace.is_cut) {
-        let calls = lock_calls(described, trace);
-        let holders: Vec<Option<Holder>> = tasks.iter().map(|task| holder(task, &tasks, &calls)).collect();
+        let calls = async_lock_calls_in_trace(described, trace);
+        let holders: Vec<Option<Holder>> = tasks
+            .iter()
+            .map(|task| holder_of_awaited_lock(task, &tasks, &calls))
+            .collect();
         tasks
             .iter_mut()
             .zip(holders)
@@ -66,26 +69,26 @@ pub(super) fn suspended<'a>(
 }
 
 /// One call of an async lock's function: the consecutive steps that a task makes inside it.
-struct LockCall {
-    by: Holder,
+struct AsyncLockCall {
+    caller: Holder,
     releases: bool,
     /// The addresses that the call touches outside the tasks' own memory, in order.
     addresses: Vec<u64>,
 }
 
-impl LockCall {
-    fn is_by(&self, other: &Holder) -> bool {
-        self.by.task == other.task && (other.task.is_some() || self.by.thread == other.thread)
+impl AsyncLockCall {
+    fn has_same_caller(&self, other: &Holder) -> bool {
+        self.caller.task == other.task && (other.task.is_some() || self.caller.thread == other.thread)
     }
 
     /// Whether `task` made this call to acquire a lock and is suspended at the same source line.
-    fn suspends(&self, task: &Task) -> bool {
-        let is_here = |at: &Frame| (&at.file, at.line) == (&self.by.at.file, self.by.at.line);
-        !self.releases && task.number == self.by.task && task.await_point().is_some_and(is_here)
+    fn is_pending_acquire_of(&self, task: &Task) -> bool {
+        let is_here = |at: &Frame| (&at.file, at.line) == (&self.caller.at.file, self.caller.at.line);
+        !self.releases && task.number == self.caller.task && task.await_point().is_some_and(is_here)
     }
 }
 
-fn shared_address(step: &Step, details: &StepDetails) -> Option<u64> {
+fn address_outside_task_memory(step: &Step, details: &StepDetails) -> Option<u64> {
     let address = step
         .access
         .map(|access| access.bytes.start)
@@ -95,14 +98,15 @@ fn shared_address(step: &Step, details: &StepDetails) -> Option<u64> {
     (!details.tasks.iter().any(holds)).then_some(address)
 }
 
-fn lock_calls(described: &mut Described<'_>, trace: &Story) -> Vec<LockCall> {
-    let (mut calls, mut latest, mut known) = (Vec::<LockCall>::new(), HashMap::new(), HashMap::new());
+fn async_lock_calls_in_trace(described: &mut Described<'_>, trace: &Story) -> Vec<AsyncLockCall> {
+    let (mut calls, mut latest, mut known) = (Vec::<AsyncLockCall>::new(), HashMap::new(), HashMap::new());
     for (index, step) in trace.steps.iter().enumerate() {
         let call = known.entry(&step.stack).or_insert_with(|| {
             let stack = described.stack(&step.stack, step.access.is_some());
-            task::lock_call(&stack).map(|(at, releases)| (at.clone(), releases))
+            task::find_lock_caller(&stack).map(|(at, releases)| (at.clone(), releases))
         });
-        let Some(((at, releases), address)) = call.clone().zip(shared_address(step, &trace.details)) else {
+        let Some(((at, releases), address)) = call.clone().zip(address_outside_task_memory(step, &trace.details))
+        else {
             continue;
         };
         let task = number(
@@ -115,11 +119,11 @@ fn lock_calls(described: &mut Described<'_>, trace: &Story) -> Vec<LockCall> {
             at,
         };
         match latest.get(&step.thread).map(|call: &usize| &mut calls[*call]) {
-            Some(call) if call.by == by && call.releases == releases => call.addresses.push(address),
+            Some(call) if call.caller == by && call.releases == releases => call.addresses.push(address),
             _ => {
                 latest.insert(step.thread, calls.len());
-                calls.push(LockCall {
-                    by,
+                calls.push(AsyncLockCall {
+                    caller: by,
                     releases,
                     addresses: vec![address],
                 });
@@ -129,12 +133,12 @@ fn lock_calls(described: &mut Described<'_>, trace: &Story) -> Vec<LockCall> {
     calls
 }
 
-fn holder(task: &Task, all: &[Task], calls: &[LockCall]) -> Option<Holder> {
-    let waiting = calls.iter().rfind(|call| call.suspends(task))?;
+fn holder_of_awaited_lock(task: &Task, all: &[Task], calls: &[AsyncLockCall]) -> Option<Holder> {
+    let waiting = calls.iter().rfind(|call| call.is_pending_acquire_of(task))?;
     let is_released = |index: usize| {
         let mut later = calls[index..]
             .iter()
-            .filter(|later| later.releases && later.is_by(&calls[index].by));
+            .filter(|later| later.releases && later.has_same_caller(&calls[index].caller));
         later.any(|release| {
             release
                 .addresses
@@ -146,8 +150,8 @@ fn holder(task: &Task, all: &[Task], calls: &[LockCall]) -> Option<Holder> {
         let call = &calls[*index];
         !call.releases
             && call.addresses[0] == waiting.addresses[0]
-            && !all.iter().any(|task| call.suspends(task))
+            && !all.iter().any(|task| call.is_pending_acquire_of(task))
             && !is_released(*index)
     };
-    (0..calls.len()).rfind(holds).map(|index| calls[index].by.clone())
+    (0..calls.len()).rfind(holds).map(|index| calls[index].caller.clone())
 }

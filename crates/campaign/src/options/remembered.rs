@@ -46,7 +46,7 @@ pub struct Remembered {
 pub struct CommandLine {
     /// Where the configuration file is.
     pub configuration: Configuration,
-    /// `--effort`, or the one that `--require-exhaustive` implies.
+    /// The value of `--effort`, or the effort that `--require-exhaustive` implies.
     pub effort: Option<Effort>,
     /// The value of `--timeout`.
     pub timeout: Option<Duration>,
@@ -116,16 +116,16 @@ pub enum Privilege<'a> {
 }
 
 impl Remembered {
-    fn privileges(&self) -> impl Iterator<Item = Privilege<'_>> {
+    fn privileged_options(&self) -> impl Iterator<Item = Privilege<'_>> {
         let check = self.check.as_deref().map(Privilege::Check);
         check
             .into_iter()
             .chain(self.no_isolation.then_some(Privilege::NoIsolation))
     }
 
-    /// Merges these options with the `earlier` ones for the same execution. A hunt also reports the stored findings of its build, which its
-    /// own options might not have shown, so the options that first found an execution are kept.
-    fn after(mut self, earlier: Remembered) -> Remembered {
+    /// Merges these options with the `earlier` ones for the same execution. A command also reports the findings that earlier commands
+    /// stored for its build, which its own options might not have shown, so the options that first found an execution are kept.
+    fn merged_with_earlier(mut self, earlier: Remembered) -> Remembered {
         self.check = earlier.check.or(self.check);
         self.same_output |= earlier.same_output;
         self.max_spurious = self.max_spurious.max(earlier.max_spurious);
@@ -139,45 +139,55 @@ impl Remembered {
     }
 }
 
-fn subject(finding: &Finding) -> Option<Subject> {
+fn store_key_of_finding(finding: &Finding) -> Option<Subject> {
     let token = finding.replay.as_deref()?;
     Some(Subject::Execution(Fnv::default().text(token).number()))
 }
 
 impl Store {
     /// Stores the options with which the findings of one hunt were made.
-    pub fn remember(&self, report: &Report, hunt: &HandedOn, mut how: Remembered) -> Result<(), StoreError> {
+    pub fn save_finding_options(
+        &self,
+        report: &Report,
+        hunt: &HandedOn,
+        mut how: Remembered,
+    ) -> Result<(), StoreError> {
         how.threads = hunt.threads;
-        let subjects: Vec<Subject> = report.findings.iter().filter_map(subject).collect();
+        let subjects: Vec<Subject> = report.findings.iter().filter_map(store_key_of_finding).collect();
         let program = u64::from_str_radix(&report.program.hash, 16).unwrap_or_default();
         if subjects.is_empty() {
             return Ok(());
         }
         if let Some(input) = self.input(program, hunt.input)? {
-            for mark in how.privileges().filter_map(|privilege| self.mark(privilege, &input)) {
+            for mark in how
+                .privileged_options()
+                .filter_map(|privilege| self.privilege_marker_path(privilege, &input))
+            {
                 // Without the mark, `verify` asks for the option.
                 let _ = std::fs::create_dir_all(mark.with_file_name("")).and_then(|()| std::fs::write(mark, ""));
             }
         }
         self.together(|| {
             subjects.into_iter().try_for_each(|subject| {
-                let earlier = self.note(subject)?.into_iter();
-                self.save_note(subject, &earlier.fold(how.clone(), Remembered::after))
+                let earlier = self.load_json_note(subject)?.into_iter();
+                self.save_json_note(subject, &earlier.fold(how.clone(), Remembered::merged_with_earlier))
             })
         })
     }
 
     /// The stored options with which a finding was made. `None` if an older version stored the finding or its hunt was killed.
-    pub fn remembered(&self, finding: &Finding) -> Result<Option<Remembered>, StoreError> {
-        subject(finding).map_or(Ok(None), |subject| self.note(subject))
+    pub fn load_finding_options(&self, finding: &Finding) -> Result<Option<Remembered>, StoreError> {
+        store_key_of_finding(finding).map_or(Ok(None), |subject| self.load_json_note(subject))
     }
 
-    /// Whether this user has given the option to a hunt with this store and input.
-    pub fn was_granted(&self, privilege: Privilege<'_>, input: &Input) -> bool {
-        self.mark(privilege, input).is_some_and(|mark| mark.exists())
+    /// Whether this user has passed the privileged option (a check command, or no isolation) on a command line with this store and input
+    /// before.
+    pub fn was_privilege_granted(&self, privilege: Privilege<'_>, input: &Input) -> bool {
+        self.privilege_marker_path(privilege, input)
+            .is_some_and(|mark| mark.exists())
     }
 
-    fn mark(&self, privilege: Privilege<'_>, input: &Input) -> Option<PathBuf> {
+    fn privilege_marker_path(&self, privilege: Privilege<'_>, input: &Input) -> Option<PathBuf> {
         let store = self.directory()?.canonicalize().ok()?;
         let what = (&input.file, &input.args, &input.directory, &input.setup, &input.client);
         let hash = blake3::hash(format!("{:?}", (privilege, store, what)).as_bytes());

@@ -13,7 +13,7 @@ use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
     /// Builds the finding for a race candidate from the results of its confirmation runs in `case`.
-    pub fn race(&mut self, candidate: &Candidate, case: &Case) -> Finding {
+    pub fn build_race_finding(&mut self, candidate: &Candidate, case: &Case) -> Finding {
         let verdict = verdict(case);
         let mut finding = Finding {
             verdict,
@@ -32,18 +32,18 @@ impl Names<'_> {
         };
         match &case.shown {
             Some(shown) => {
-                self.shown_race(candidate, case, shown, &mut finding);
+                self.fill_in_reproduced_race(candidate, case, shown, &mut finding);
                 finding.weak_memory = self.weak_memory(shown);
                 finding.story = crate::findings::story::of(self, shown);
                 if case.is_sequential && case.met == 0 {
-                    finding.channel = self.channel(candidate);
+                    finding.channel = self.describe_unsynchronised_channel(candidate);
                 }
             }
             None => {
                 let pair = &candidate.pair;
                 finding.process = candidate.context.process.clone();
                 let mut described = self.of(&candidate.context);
-                finding.accesses = described.accesses(candidate, &pair.first, &pair.second);
+                finding.accesses = described.describe_racing_accesses(candidate, &pair.first, &pair.second);
                 finding.object = Some(described.object(&pair.memory, &pair.first, &pair.second));
                 finding.hand_off = candidate.hand_off.as_ref().map(|(release, acquire)| HandOff {
                     release: described.stack(release, false),
@@ -56,7 +56,7 @@ impl Names<'_> {
     }
 
     /// Describes the unsynchronised write and read through which the second thread learned of the candidate's first access.
-    fn channel(&mut self, candidate: &Candidate) -> Option<Channel> {
+    fn describe_unsynchronised_channel(&mut self, candidate: &Candidate) -> Option<Channel> {
         let channel = candidate.channel.as_ref()?;
         let mut described = self.of(&candidate.context);
         let statement = |site| described.sites.statement(site);
@@ -75,7 +75,7 @@ impl Names<'_> {
         })
     }
 
-    fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Proof, finding: &mut Finding) {
+    fn fill_in_reproduced_race(&mut self, candidate: &Candidate, case: &Case, shown: &Proof, finding: &mut Finding) {
         let records = &shown.run.records;
         let of_pair = |n| deadheat_confirm::candidate::meetings(&case.targets, &shown.run).find(|m| m.number == n);
         let meeting = shown.meeting.and_then(of_pair);
@@ -85,14 +85,14 @@ impl Names<'_> {
         finding.process = context.process.clone();
         let mut described = self.of(&context);
         if let Some(m) = meeting {
-            finding.accesses = described.accesses(candidate, &m.arriving, &m.postponed);
+            finding.accesses = described.describe_racing_accesses(candidate, &m.arriving, &m.postponed);
             finding.object = Some(described.object(&m.memory, &m.arriving, &m.postponed));
             let arriving = &finding.accesses;
             let role = |w: &Witness| {
                 let same = arriving.iter().find(|a| a.thread.number == w.access.thread.0);
                 same.map_or_else(String::new, |a| a.role.clone())
             };
-            finding.orders.push(order(m, &shown.run, &role));
+            finding.orders.push(describe_access_order(m, &shown.run, &role));
             if let Some(other) = &shown.other
                 && let Some(turned) = other
                     .records
@@ -100,17 +100,17 @@ impl Names<'_> {
                     .iter()
                     .find(|o| (other.records.name(o.process), o.number) == (records.name(m.process), m.number))
             {
-                finding.orders.push(order(turned, other, &role));
+                finding.orders.push(describe_access_order(turned, other, &role));
             }
             if described.descriptor(m.arriving.access.bytes.start).is_some() {
                 (finding.orders.iter_mut()).for_each(|order| (order.before, order.after) = (None, None));
             }
         } else if let Some(u) = unordered {
-            finding.accesses = described.accesses(candidate, &u.first, &u.second);
+            finding.accesses = described.describe_racing_accesses(candidate, &u.first, &u.second);
             finding.object = Some(described.object(&u.memory, &u.first, &u.second));
         }
         finding.lock_remedy = shown.lock_remedy.as_ref().map(|remedy| {
-            let [unlock, taken] = [&remedy.unlock, &remedy.taken].map(|stack| {
+            let [unlock, taken] = [&remedy.unlock, &remedy.acquired_at].map(|stack| {
                 stack
                     .as_ref()
                     .map_or_else(Vec::new, |stack| described.stack(stack, false))
@@ -138,7 +138,7 @@ impl Names<'_> {
 }
 
 /// Describes the values and the outcome of a run that paused both threads at the racing accesses and released them in one order.
-fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
+fn describe_access_order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
     let (first, second) = if m.arriving_first {
         (&m.arriving, &m.postponed)
     } else {
@@ -162,8 +162,8 @@ fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
 }
 
 impl Described<'_> {
-    /// The two accesses, in the order of the candidate's statements.
-    fn accesses(&mut self, candidate: &Candidate, a: &Witness, b: &Witness) -> Vec<Access> {
+    /// Describes the two racing accesses `a` and `b` for a report, in the order of the candidate's statements.
+    fn describe_racing_accesses(&mut self, candidate: &Candidate, a: &Witness, b: &Witness) -> Vec<Access> {
         let of_a = self.sites.statement(a.access.site);
         let swap = of_a != Some(&candidate.first);
         let (first, second) = if swap { (b, a) } else { (a, b) };

@@ -12,7 +12,7 @@ use std::collections::HashMap;
 pub struct Context {
     /// A description of the process in words, or `None` for the program's main process; see [`Records::told`].
     pub process: Option<String>,
-    /// The run's modules, by number.
+    /// The executable and shared libraries that the run loaded, indexed by module number.
     pub modules: Vec<Module>,
     /// The modules loaded in this process, each as its index in `modules` and its load bias.
     pub loaded: Vec<(u16, u64)>,
@@ -35,7 +35,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// The context of a process of a run.
+    /// Collects from a run's records the modules, threads and objects of one process, which are needed to symbolise its addresses.
     pub fn of(records: &Records, process: usize) -> Context {
         let lineage = || records.lineage(process);
         let objects = lineage().flat_map(|p| p.objects.clone());

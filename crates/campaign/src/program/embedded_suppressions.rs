@@ -12,18 +12,19 @@ use std::path::Path;
 
 pub use deadheat_wire::object::SANITIZE_THREAD;
 
-/// Objects of earlier releases have their ignorelists in this section, each as a string with this prefix.
+/// The section in which object files from earlier deadheat releases keep their ignorelists, each as a string that begins with
+/// `IGNORELIST_PREFIX`.
 const IGNORELIST_SECTION: &str = ".GCC.command.line";
 const IGNORELIST_PREFIX: &str = "deadheat-ignorelist:";
-const DEFAULT_SUPPRESSIONS: &str = "__tsan_default_suppressions";
-const DEFAULT_OPTIONS: &str = "__tsan_default_options";
-const VARIABLE: &str = "TSAN_OPTIONS";
+const TSAN_SUPPRESSIONS_FUNCTION: &str = "__tsan_default_suppressions";
+const TSAN_OPTIONS_FUNCTION: &str = "__tsan_default_options";
+const TSAN_OPTIONS_VARIABLE: &str = "TSAN_OPTIONS";
 /// The maximum code size of a function that only returns a constant, including its frame setup and instrumentation.
-const MAX_FUNCTION_BYTES: u64 = 96;
+const MAX_CONSTANT_FUNCTION_BYTES: u64 = 96;
 
 /// The suppressions and ThreadSanitizer options that are embedded in an executable.
 #[derive(Clone, Default)]
-struct Embedded {
+struct EmbeddedSuppressions {
     suppressions: Suppressions,
     /// The result of `__tsan_default_options`, if the executable was built with `-fsanitize=thread`.
     options: Option<String>,
@@ -41,23 +42,30 @@ pub struct TsanOptionsError {
 
 /// The suppressions of a program, and a notice if it has some that cannot be used.
 pub fn read(program: &Program) -> Result<(Suppressions, Option<Notice>), TsanOptionsError> {
-    static READ: PerFile<Embedded> = PerFile::new();
-    let mut embedded = READ.get(&program.file, || parse(&program.file).unwrap_or_default());
+    static EMBEDDED_SUPPRESSIONS_CACHE: PerFile<EmbeddedSuppressions> = PerFile::new();
+    let mut embedded = EMBEDDED_SUPPRESSIONS_CACHE.get(&program.file, || {
+        read_from_executable(&program.file).unwrap_or_default()
+    });
     if let Some(defaults) = &embedded.options {
-        embedded.suppressions.extend(&of_options(program, defaults)?);
+        embedded
+            .suppressions
+            .extend(&suppressions_from_tsan_options(program, defaults)?);
     }
     let problems = Some(embedded.problems.join("; ")).filter(|text| !text.is_empty());
     Ok((embedded.suppressions, problems.map(Notice::DefaultSuppressionsUnusable)))
 }
 
-fn of_options(program: &Program, defaults: &str) -> Result<Suppressions, TsanOptionsError> {
+fn suppressions_from_tsan_options(program: &Program, defaults: &str) -> Result<Suppressions, TsanOptionsError> {
     // The tests of a suite mostly name the same file.
-    static FILES: PerFile<Suppressions> = PerFile::new();
-    let variable = program.environment.iter().rfind(|(name, _)| name == VARIABLE);
+    static SUPPRESSION_FILE_CACHE: PerFile<Suppressions> = PerFile::new();
+    let variable = program
+        .environment
+        .iter()
+        .rfind(|(name, _)| name == TSAN_OPTIONS_VARIABLE);
     let variable = variable.map(|(_, value)| value.to_string_lossy()).unwrap_or_default();
     let mut options = TsanOptions::default();
-    let mut named_by = DEFAULT_OPTIONS;
-    for (origin, text) in [(DEFAULT_OPTIONS, defaults), (VARIABLE, &variable)] {
+    let mut named_by = TSAN_OPTIONS_FUNCTION;
+    for (origin, text) in [(TSAN_OPTIONS_FUNCTION, defaults), (TSAN_OPTIONS_VARIABLE, &variable)] {
         let before = options.value("suppressions").map(str::to_owned);
         let read = options.read(text, &program.directory);
         read.map_err(|problem| TsanOptionsError { origin, problem })?;
@@ -74,7 +82,7 @@ fn of_options(program: &Program, defaults: &str) -> Result<Suppressions, TsanOpt
         } else {
             here
         };
-        let read = FILES.try_get(&file, || Suppressions::read(&file));
+        let read = SUPPRESSION_FILE_CACHE.try_get(&file, || Suppressions::read(&file));
         all.extend(&read.map_err(|error| TsanOptionsError {
             origin: named_by,
             problem: error.to_string(),
@@ -83,10 +91,10 @@ fn of_options(program: &Program, defaults: &str) -> Result<Suppressions, TsanOpt
     Ok(all)
 }
 
-fn parse(program: &Path) -> Option<Embedded> {
+fn read_from_executable(program: &Path) -> Option<EmbeddedSuppressions> {
     let cache = ReadCache::new(std::fs::File::open(program).ok()?);
     let elf = object::File::parse(&cache).ok()?;
-    let mut embedded = Embedded::default();
+    let mut embedded = EmbeddedSuppressions::default();
     let recorded = elf
         .section_by_name(IGNORELIST_SECTION)
         .and_then(|section| section.data().ok());
@@ -98,20 +106,21 @@ fn parse(program: &Path) -> Option<Embedded> {
         let list = Suppressions::of_ignorelist(&String::from_utf8_lossy(list));
         embedded.suppressions.extend(&list);
     }
-    let own = result_of(&elf, DEFAULT_SUPPRESSIONS);
+    let own = string_returned_by_function(&elf, TSAN_SUPPRESSIONS_FUNCTION);
     match own.and_then(|text| Suppressions::of_program(&text).map_err(|error| error.to_string())) {
         Ok(own) => embedded.suppressions.extend(&own),
         Err(why) => embedded.problems.push(why),
     }
     if elf.section_by_name(SANITIZE_THREAD).is_some() {
-        let defaults = result_of(&elf, DEFAULT_OPTIONS).map_err(|why| embedded.problems.push(why));
+        let defaults =
+            string_returned_by_function(&elf, TSAN_OPTIONS_FUNCTION).map_err(|why| embedded.problems.push(why));
         embedded.options = Some(defaults.unwrap_or_default());
     }
     Some(embedded)
 }
 
 /// The string that a function returns; empty if the executable has no such function.
-fn result_of<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, name: &str) -> Result<String, String> {
+fn string_returned_by_function<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, name: &str) -> Result<String, String> {
     // Each symbol's name costs a read of the file, so the string tables are searched first.
     let has_name = |table: &str| {
         let names = elf.section_by_name(table).and_then(|section| section.data().ok());
@@ -124,14 +133,14 @@ fn result_of<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, name: &str) -> Resul
     let Some(function) = symbols.find(|symbol| symbol.is_definition() && symbol.name() == Ok(name)) else {
         return Ok(String::new());
     };
-    returned_string(elf, function.address(), function.size())
+    string_loaded_by_code(elf, function.address(), function.size())
         .ok_or_else(|| format!("{name} does not return one constant string"))
 }
 
 /// The string whose address a short function loads, if there is exactly one.
-fn returned_string<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, size: u64) -> Option<String> {
-    let code = bytes_at(elf, address, &[SectionKind::Text])?.get(..size as usize)?;
-    let code = (size <= MAX_FUNCTION_BYTES).then_some(code)?;
+fn string_loaded_by_code<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, size: u64) -> Option<String> {
+    let code = section_bytes_from_address(elf, address, &[SectionKind::Text])?.get(..size as usize)?;
+    let code = (size <= MAX_CONSTANT_FUNCTION_BYTES).then_some(code)?;
     let mut strings = BTreeSet::new();
     for (end, instruction) in (address + 7..).zip(code.windows(7)) {
         // `lea` or `mov` of a 64-bit register from an operand that is relative to the next instruction.
@@ -142,14 +151,14 @@ fn returned_string<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, 
             let target = if opcode == 0x8d {
                 Some(operand)
             } else {
-                pointer_at(elf, operand)
+                initial_pointer_value(elf, operand)
             };
             let kinds = [
                 SectionKind::ReadOnlyData,
                 SectionKind::ReadOnlyString,
                 SectionKind::Data,
             ];
-            let bytes = target.and_then(|target| bytes_at(elf, target, &kinds));
+            let bytes = target.and_then(|target| section_bytes_from_address(elf, target, &kinds));
             strings.extend(bytes.and_then(|bytes| bytes.split(|byte| *byte == 0).next()));
         }
     }
@@ -158,13 +167,17 @@ fn returned_string<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, 
 }
 
 /// The initial value of a pointer variable in a position-independent file.
-fn pointer_at<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64) -> Option<u64> {
+fn initial_pointer_value<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64) -> Option<u64> {
     let (_, relocation) = elf.dynamic_relocations()?.find(|(at, _)| *at == address)?;
     relocation.addend().try_into().ok()
 }
 
 /// The rest of the section that contains an address.
-fn bytes_at<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, address: u64, kinds: &[SectionKind]) -> Option<&'d [u8]> {
+fn section_bytes_from_address<'d, R: ReadRef<'d>>(
+    elf: &object::File<'d, R>,
+    address: u64,
+    kinds: &[SectionKind],
+) -> Option<&'d [u8]> {
     let mut sections = elf.sections().filter(|section| kinds.contains(&section.kind()));
     let section = sections.find(|section| {
         address

@@ -10,18 +10,19 @@ use object::{Object, ObjectSection};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The notice about the exempt functions of these modules, if there are any.
-pub fn notice(modules: &[Module]) -> Option<Notice> {
-    static UNITS_OF: PerFile<Vec<Unit>> = PerFile::new();
+/// The notice that lists the functions of these modules that `no_sanitize("thread")` or an ignorelist exempts from race detection, if there
+/// are any.
+pub fn exempt_functions_notice(modules: &[Module]) -> Option<Notice> {
+    static EXEMPT_UNITS_CACHE: PerFile<Vec<Unit>> = PerFile::new();
     let paths: BTreeSet<&Path> = modules.iter().map(|module| Path::new(&module.path)).collect();
-    let of_file = |path| UNITS_OF.get(path, || units_with_exemptions(path).unwrap_or_default());
+    let of_file = |path| EXEMPT_UNITS_CACHE.get(path, || units_with_exempt_functions(path).unwrap_or_default());
     let units: Vec<Unit> = paths.into_iter().flat_map(of_file).collect();
     let functions = units.iter().map(|unit| u64::from(unit.no_sanitize)).sum();
     let sources = units.into_iter().map(|unit| unit.name).collect();
     (functions > 0).then(|| SanitizerNotice::Exempt { functions, sources }.into())
 }
 
-fn units_with_exemptions(path: &Path) -> Option<Vec<Unit>> {
+fn units_with_exempt_functions(path: &Path) -> Option<Vec<Unit>> {
     let bytes = deadheat_confirm::run::mapped::map(path).ok()?;
     let elf = object::File::parse(&*bytes).ok()?;
     let section = |name| {

@@ -26,14 +26,14 @@ pub fn are_in(path: &Path) -> bool {
             .section_index()
             .and_then(|index| elf.section_by_index(index).ok());
         let code = section.and_then(|section| section.data_range(symbol.address(), symbol.size()).ok()?);
-        code.is_none_or(|code| offsets(code).next().is_some())
+        code.is_none_or(|code| barrier_offsets(code).next().is_some())
     };
     let mut own = functions().filter(|s| runtime.is_none_or(|(first, last)| !(*first..=*last).contains(&s.address())));
     functions().next().is_none() || own.any(has_barrier)
 }
 
 /// The offsets of the locked instructions, fences and system calls in machine code.
-pub fn offsets(code: &[u8]) -> impl Iterator<Item = usize> {
+pub fn barrier_offsets(code: &[u8]) -> impl Iterator<Item = usize> {
     let instructions = Decoder::new(64, code, DecoderOptions::NONE).into_iter();
     instructions.filter(is_barrier).map(|barrier| barrier.ip() as usize)
 }

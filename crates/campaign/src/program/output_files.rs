@@ -1,8 +1,8 @@
 //! Finds the files in a program's arguments that it only writes. Their contents are not part of its input.
 //!
-//! One native run decides. Its setup command reports its process id and waits, so that the files can be watched with
-//! inotify inside the run's private file system before the program starts. The run is stopped once every file has been
-//! read, which for an ordinary input takes a few milliseconds. In any doubt a file counts as input.
+//! One native run, without deadheat's scheduler, decides. Its setup command reports its process id and waits, so that the files can be
+//! watched with inotify inside the run's private file system before the program starts. The run is stopped once every file has been read,
+//! which for an ordinary input takes a few milliseconds. In any doubt a file counts as input.
 
 use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -18,26 +18,26 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const READS: WatchFlags = WatchFlags::ACCESS.union(WatchFlags::CLOSE_NOWRITE);
+const INOTIFY_READ_EVENTS: WatchFlags = WatchFlags::ACCESS.union(WatchFlags::CLOSE_NOWRITE);
 /// The inotify events that count as writes. Deleting or replacing a file changes its link count, which is an attribute.
-const WRITES: WatchFlags = WatchFlags::MODIFY.union(WatchFlags::ATTRIB);
+const INOTIFY_WRITE_EVENTS: WatchFlags = WatchFlags::MODIFY.union(WatchFlags::ATTRIB);
 
 /// The output files that were already determined in this process, cached to avoid further runs.
-struct Known {
+struct OutputFileCache {
     /// The output files by program, working directory and input.
     outputs: BTreeMap<(PathBuf, PathBuf, u64), Vec<PathBuf>>,
     /// Command lines without output files, with the file names blanked: one run stands for a whole corpus.
     without_outputs: BTreeSet<(PathBuf, Vec<OsString>)>,
 }
 
-static KNOWN: Mutex<Known> = Mutex::new(Known {
+static OUTPUT_FILE_CACHE: Mutex<OutputFileCache> = Mutex::new(OutputFileCache {
     outputs: BTreeMap::new(),
     without_outputs: BTreeSet::new(),
 });
 
 /// Returns the `files` that the program writes and never reads. `input` identifies the input apart from the files' contents.
 pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOptions) -> Vec<PathBuf> {
-    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = || OUTPUT_FILE_CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     let exact = (program.file.clone(), program.directory.clone(), input);
     let blanked = |argument: &OsString| match files.contains(&program.directory.join(argument)) {
         true => OsString::new(),
@@ -51,7 +51,7 @@ pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOpt
     if files.is_empty() || program.is_python() || known().without_outputs.contains(&pattern) {
         return Vec::new();
     }
-    let outputs = observe(files, program, options).unwrap_or_default();
+    let outputs = find_outputs_by_native_run(files, program, options).unwrap_or_default();
     if outputs.is_empty() {
         known().without_outputs.insert(pattern);
     } else {
@@ -60,8 +60,8 @@ pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOpt
     outputs
 }
 
-/// A watched file in the run's file system.
-struct Watched {
+/// A file in the run's file system that is watched with inotify, and the events seen on it so far.
+struct InotifyWatchedFile {
     watch: i32,
     handle: OwnedFd,
     /// The file's access time before the run. Reading through a memory mapping raises no inotify event, but changes that time.
@@ -69,23 +69,25 @@ struct Watched {
     events: ReadFlags,
 }
 
-impl Watched {
-    fn new(inotify: &OwnedFd, path: &Path) -> io::Result<Watched> {
+impl InotifyWatchedFile {
+    fn new(inotify: &OwnedFd, path: &Path) -> io::Result<InotifyWatchedFile> {
         let handle = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(Watched {
-            watch: inotify::add_watch(inotify, path, READS | WRITES)?,
+        Ok(InotifyWatchedFile {
+            watch: inotify::add_watch(inotify, path, INOTIFY_READ_EVENTS | INOTIFY_WRITE_EVENTS)?,
             accessed: access_time(&handle)?,
             handle,
             events: ReadFlags::empty(),
         })
     }
 
-    fn saw(&self, events: WatchFlags) -> bool {
+    fn has_any_event(&self, events: WatchFlags) -> bool {
         self.events.bits() & events.bits() != 0
     }
 
-    fn is_output(&self) -> bool {
-        self.saw(WRITES) && !self.saw(READS) && access_time(&self.handle).is_ok_and(|time| time == self.accessed)
+    fn was_written_but_not_read(&self) -> bool {
+        self.has_any_event(INOTIFY_WRITE_EVENTS)
+            && !self.has_any_event(INOTIFY_READ_EVENTS)
+            && access_time(&self.handle).is_ok_and(|time| time == self.accessed)
     }
 }
 
@@ -94,7 +96,7 @@ fn access_time(handle: &OwnedFd) -> io::Result<(i64, u64)> {
     Ok((stat.st_atime, stat.st_atime_nsec))
 }
 
-fn observe(files: &[PathBuf], program: &Program, options: StageOptions) -> io::Result<Vec<PathBuf>> {
+fn find_outputs_by_native_run(files: &[PathBuf], program: &Program, options: StageOptions) -> io::Result<Vec<PathBuf>> {
     // Runs see the real /dev/shm, whereas a pipe below an overlay would be another pipe for them.
     let pipes = tempfile::tempdir_in("/dev/shm")?;
     let pipe = |name: &str| {
@@ -118,36 +120,37 @@ fn observe(files: &[PathBuf], program: &Program, options: StageOptions) -> io::R
     let stage = Stage::new(program.clone(), options).map_err(io::Error::other)?;
     std::thread::scope(|scope| {
         let run = std::thread::Builder::new().spawn_scoped(scope, || stage.executor().run_natively())?;
-        while !is_readable(&ready) {
+        while !poll_readable(&ready) {
             if run.is_finished() {
                 return Ok(Vec::new());
             }
         }
-        let watched = watch(&mut ready, &inotify, files, &program.directory);
+        let watched = add_inotify_watches(&mut ready, &inotify, files, &program.directory);
         resume.write_all(b"\n")?;
         let mut watched = watched.inspect_err(|_| stop.store(stage.isolation.same_files(), Relaxed))?;
         loop {
             let has_ended = run.is_finished();
-            take_events(&inotify, &mut watched);
+            drain_inotify_events(&inotify, &mut watched);
             if has_ended {
                 break;
             }
             // A run on the real files is not cut short, since it might leave them half written.
-            let is_decided = stage.isolation.same_files() && watched.iter().all(|file| file.saw(READS));
+            let is_decided =
+                stage.isolation.same_files() && watched.iter().all(|file| file.has_any_event(INOTIFY_READ_EVENTS));
             stop.store(is_decided || interrupted.load(Relaxed), Relaxed);
-            is_readable(&inotify);
+            poll_readable(&inotify);
         }
         let is_whole = matches!(run.join(), Ok(Ok(run)) if !Outcome::of(&run).inconclusive());
         let outputs = files
             .iter()
             .zip(&watched)
-            .filter(|(_, file)| is_whole && file.is_output());
+            .filter(|(_, file)| is_whole && file.was_written_but_not_read());
         Ok(outputs.map(|(path, _)| path.clone()).collect())
     })
 }
 
 /// Whether `source` is readable, after waiting for that for up to 2 ms.
-fn is_readable(source: &impl AsFd) -> bool {
+fn poll_readable(source: &impl AsFd) -> bool {
     let timeout = Timespec {
         tv_sec: 0,
         tv_nsec: 2_000_000,
@@ -155,8 +158,14 @@ fn is_readable(source: &impl AsFd) -> bool {
     poll(&mut [PollFd::new(source, PollFlags::IN)], Some(&timeout)) == Ok(1)
 }
 
-/// Watches the files as the waiting setup command sees them.
-fn watch(ready: &mut File, inotify: &OwnedFd, files: &[PathBuf], directory: &Path) -> io::Result<Vec<Watched>> {
+/// Reads from `ready` the process id of the run's setup command, which is waiting, and adds inotify watches for the files as that process
+/// sees them.
+fn add_inotify_watches(
+    ready: &mut File,
+    inotify: &OwnedFd,
+    files: &[PathBuf],
+    directory: &Path,
+) -> io::Result<Vec<InotifyWatchedFile>> {
     let mut id = [0; 32];
     let length = ready.read(&mut id)?;
     let process = Path::new("/proc").join(String::from_utf8_lossy(&id[..length]).trim());
@@ -164,10 +173,13 @@ fn watch(ready: &mut File, inotify: &OwnedFd, files: &[PathBuf], directory: &Pat
         Ok(relative) => process.join("cwd").join(relative),
         Err(_) => process.join("root").join(file.strip_prefix("/").unwrap_or(file)),
     };
-    files.iter().map(|file| Watched::new(inotify, &in_run(file))).collect()
+    files
+        .iter()
+        .map(|file| InotifyWatchedFile::new(inotify, &in_run(file)))
+        .collect()
 }
 
-fn take_events(inotify: &OwnedFd, watched: &mut [Watched]) {
+fn drain_inotify_events(inotify: &OwnedFd, watched: &mut [InotifyWatchedFile]) {
     let mut buffer = [MaybeUninit::uninit(); 4096];
     let mut reader = inotify::Reader::new(inotify, &mut buffer);
     while let Ok(event) = reader.next() {
@@ -198,7 +210,7 @@ mod tests {
             isolate,
             ..StageOptions::default()
         };
-        let found = observe(&files, &program, options).unwrap();
+        let found = find_outputs_by_native_run(&files, &program, options).unwrap();
         let name = |path: &PathBuf| path.file_name().unwrap().display().to_string();
         found.iter().map(name).collect()
     }

@@ -15,14 +15,14 @@ pub(super) type Position = (u32, u32);
 pub(super) type Copies = (Statement, Vec<SiteId>);
 
 #[derive(Clone, Debug)]
-struct Group {
+struct SitesAtSourcePosition {
     position: Position,
     sites: Vec<SiteId>,
     statements: OnceLock<Vec<Copies>>,
 }
 
-impl Group {
-    fn statements(&self, site: impl Fn(SiteId) -> Option<Site>) -> &[Copies] {
+impl SitesAtSourcePosition {
+    fn read_statements_once(&self, site: impl Fn(SiteId) -> Option<Site>) -> &[Copies] {
         self.statements.get_or_init(|| {
             let mut names = FunctionNames::default();
             let named = |id: &SiteId| Some((Statement::of(&site(*id)?, &mut names), *id));
@@ -36,14 +36,14 @@ impl Group {
 
 /// An index of a program's statements and their instrumentation sites by line and column, which reads names on first use.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StatementTable(Vec<Group>);
+pub(super) struct StatementTable(Vec<SitesAtSourcePosition>);
 
 impl StatementTable {
     /// Builds the table from the source position and site id of each memory access.
     pub fn of(accesses: impl Iterator<Item = (Position, SiteId)>) -> StatementTable {
         let mut all: Vec<(Position, SiteId)> = accesses.collect();
         all.sort_unstable();
-        let group = |same: &[(Position, SiteId)]| Group {
+        let group = |same: &[(Position, SiteId)]| SitesAtSourcePosition {
             position: same[0].0,
             sites: same.iter().map(|(_, id)| *id).collect(),
             statements: OnceLock::new(),
@@ -51,14 +51,15 @@ impl StatementTable {
         StatementTable(all.chunk_by(|a, b| a.0 == b.0).map(group).collect())
     }
 
-    /// The statements at a position, ascending. `site` reads a site's names.
+    /// The statements at a line and column, in ascending order, each with the ids of its compiled copies. `site` reads the names of one
+    /// such copy.
     pub fn at(&self, position: Position, site: impl Fn(SiteId) -> Option<Site>) -> &[Copies] {
         let found = self.0.binary_search_by_key(&position, |group| group.position);
-        found.map_or(&[], |at| self.0[at].statements(site))
+        found.map_or(&[], |at| self.0[at].read_statements_once(site))
     }
 
-    /// All statements.
+    /// Iterates over all statements of the program, each with the ids of its compiled copies. `site` reads the names of one such copy.
     pub fn all(&self, site: impl Fn(SiteId) -> Option<Site> + Copy) -> impl Iterator<Item = &Copies> {
-        self.0.iter().flat_map(move |group| group.statements(site))
+        self.0.iter().flat_map(move |group| group.read_statements_once(site))
     }
 }

@@ -3,13 +3,13 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek};
 
-/// The maximum size of a standard input, and of all those of one list together.
+/// The maximum size in bytes of a program's standard input. It also limits the sum of all standard inputs in one list of inputs.
 pub const LIMIT: u64 = 1 << 30;
 /// A stream that is longer than this goes to a temporary file until its length is known.
-const IN_MEMORY: u64 = 32 << 20;
-const CHUNK: usize = 256 << 10;
+const MAX_BYTES_BEFORE_SPOOLING: u64 = 32 << 20;
+const COPY_BUFFER_BYTES: usize = 256 << 10;
 
-/// The error for more than [`LIMIT`] bytes.
+/// The error for a standard input of more than [`LIMIT`] bytes.
 pub fn too_large() -> io::Error {
     io::Error::other("more than 1 GiB of standard input; give the program the file as an argument instead")
 }
@@ -22,11 +22,14 @@ pub fn read(mut file: File, limit: u64) -> io::Result<Vec<u8>> {
     }
     let mut limited = file.take(limit + 1);
     let mut bytes = Vec::new();
-    limited.by_ref().take(IN_MEMORY).read_to_end(&mut bytes)?;
+    limited
+        .by_ref()
+        .take(MAX_BYTES_BEFORE_SPOOLING)
+        .read_to_end(&mut bytes)?;
     let mut spool = None;
-    if bytes.len() as u64 == IN_MEMORY {
+    if bytes.len() as u64 == MAX_BYTES_BEFORE_SPOOLING {
         // As a trait object it is copied through this large buffer, and not by the kernel a page at a time.
-        let mut chunks = BufReader::with_capacity(CHUNK, &mut limited as &mut dyn Read);
+        let mut chunks = BufReader::with_capacity(COPY_BUFFER_BYTES, &mut limited as &mut dyn Read);
         io::copy(&mut chunks, spool.insert(tempfile::tempfile()?))?;
     }
     if limited.limit() == 0 {
@@ -47,11 +50,11 @@ mod tests {
     #[test]
     fn the_limit_holds_for_files_and_streams() {
         let file = tempfile::tempfile().unwrap();
-        file.write_all_at(b"end", IN_MEMORY).unwrap();
-        assert!(read(file.try_clone().unwrap(), IN_MEMORY + 2).is_err());
-        let bytes = read(file, IN_MEMORY + 3).unwrap();
-        assert_eq!(&bytes[IN_MEMORY as usize..], b"end");
-        for limit in [0, IN_MEMORY + 1] {
+        file.write_all_at(b"end", MAX_BYTES_BEFORE_SPOOLING).unwrap();
+        assert!(read(file.try_clone().unwrap(), MAX_BYTES_BEFORE_SPOOLING + 2).is_err());
+        let bytes = read(file, MAX_BYTES_BEFORE_SPOOLING + 3).unwrap();
+        assert_eq!(&bytes[MAX_BYTES_BEFORE_SPOOLING as usize..], b"end");
+        for limit in [0, MAX_BYTES_BEFORE_SPOOLING + 1] {
             assert!(read(File::open("/dev/zero").unwrap(), limit).is_err());
         }
     }

@@ -5,15 +5,15 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 /// Symbolisers by the paths and load addresses of their files.
-pub type Symbolisers = HashMap<Vec<(String, u64)>, Symboliser>;
+pub type SymbolisersByModules = HashMap<Vec<(String, u64)>, Symboliser>;
 
 /// A pool of the symbolisers that are not in use. Clones share the pool.
 #[derive(Clone, Default)]
-pub struct SymboliserPool(Arc<Mutex<Symbolisers>>);
+pub struct SymboliserPool(Arc<Mutex<SymbolisersByModules>>);
 
 impl SymboliserPool {
     /// Takes all symbolisers out of the pool. Until they are put back, another user has to create its own.
-    pub fn take(&self) -> Symbolisers {
+    pub fn take(&self) -> SymbolisersByModules {
         self.0
             .lock()
             .map(|mut idle| std::mem::take(&mut *idle))
@@ -21,7 +21,7 @@ impl SymboliserPool {
     }
 
     /// Returns symbolisers to the pool.
-    pub fn put_back(&self, used: Symbolisers) {
+    pub fn put_back(&self, used: SymbolisersByModules) {
         if let Ok(mut idle) = self.0.lock() {
             idle.extend(used);
         }

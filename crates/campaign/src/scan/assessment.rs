@@ -1,42 +1,42 @@
 //! Converts the static analysis's evidence for and against a warning to the types of the report.
 
 use deadheat_relay::program::subject::Subject;
-use deadheat_relay::warnings::evidence::{Doubt, Evidence};
+use deadheat_relay::warnings::evidence::{LowConfidenceReason, RaceEvidence};
 use deadheat_relay::warnings::lock_names;
-use deadheat_report::confidence::{Objection, Support};
+use deadheat_report::confidence::{WarningEvidence, WarningLowConfidenceReason};
 
 use super::static_findings::readable;
 
-pub(super) fn support(subject: &Subject<'_>, evidence: &Evidence) -> Support {
+pub(super) fn support(subject: &Subject<'_>, evidence: &RaceEvidence) -> WarningEvidence {
     match evidence {
-        Evidence::Proven => Support::Proven,
-        Evidence::Declared(lock) => Support::Declared(lock.clone()),
-        Evidence::Outlier(rule) => {
-            let lock = lock_names::name(subject, &rule.lock, &rule.example.0, rule.example.1);
+        RaceEvidence::Proven => WarningEvidence::Proven,
+        RaceEvidence::Declared(lock) => WarningEvidence::Declared(lock.clone()),
+        RaceEvidence::Outlier(rule) => {
+            let lock = lock_names::source_name_of_lock(subject, &rule.lock, &rule.example.0, rule.example.1);
             let support = if rule.counts_writes {
-                Support::WritesHold
+                WarningEvidence::WritesHold
             } else {
-                Support::Outlier
+                WarningEvidence::Outlier
             };
             support(readable(&lock), rule.holding, rule.total)
         }
-        Evidence::Polled => Support::Polled,
-        Evidence::SeveralWriters => Support::SeveralWriters,
-        Evidence::Unordered => Support::Unordered,
-        Evidence::SignalHandler => Support::SignalHandler,
+        RaceEvidence::Polled => WarningEvidence::Polled,
+        RaceEvidence::SeveralWriters => WarningEvidence::SeveralWriters,
+        RaceEvidence::Unordered => WarningEvidence::Unordered,
+        RaceEvidence::SignalHandler => WarningEvidence::SignalHandler,
     }
 }
 
-pub(super) fn objection(doubt: Doubt) -> Objection {
+pub(super) fn objection(doubt: LowConfidenceReason) -> WarningLowConfidenceReason {
     match doubt {
-        Doubt::NoEvidence => Objection::NoEvidence,
-        Doubt::Route => Objection::Route,
-        Doubt::SignalHandler => Objection::SignalHandler,
-        Doubt::Threads => Objection::Threads,
-        Doubt::Locks => Objection::Locks,
-        Doubt::Phase => Objection::Phase,
-        Doubt::Ownership => Objection::Ownership,
-        Doubt::HandOff => Objection::HandOff,
-        Doubt::Tested => Objection::Tested,
+        LowConfidenceReason::NoEvidence => WarningLowConfidenceReason::NoEvidence,
+        LowConfidenceReason::Route => WarningLowConfidenceReason::Route,
+        LowConfidenceReason::SignalHandler => WarningLowConfidenceReason::SignalHandler,
+        LowConfidenceReason::Threads => WarningLowConfidenceReason::Threads,
+        LowConfidenceReason::Locks => WarningLowConfidenceReason::Locks,
+        LowConfidenceReason::Phase => WarningLowConfidenceReason::Phase,
+        LowConfidenceReason::Ownership => WarningLowConfidenceReason::Ownership,
+        LowConfidenceReason::HandOff => WarningLowConfidenceReason::HandOff,
+        LowConfidenceReason::Tested => WarningLowConfidenceReason::Tested,
     }
 }

@@ -16,7 +16,7 @@ use std::sync::LazyLock;
 
 /// A variable or struct member with a `guarded_by` annotation, and the lock that it names.
 #[derive(Debug, PartialEq, Eq)]
-struct Annotation {
+struct GuardedByAnnotation {
     structure: Option<String>,
     name: String,
     lock: String,
@@ -24,7 +24,7 @@ struct Annotation {
 
 /// The locks that the source's `guarded_by` annotations declare. Relative source paths are tried in each of `directories`.
 pub fn declared_locks(module: &Module, directories: &[PathBuf]) -> DeclaredLocks {
-    let annotations = read_all(module, directories);
+    let annotations = read_module_annotations(module, directories);
     let mut declared = DeclaredLocks::default();
     if annotations.is_empty() {
         return declared;
@@ -59,7 +59,7 @@ pub fn declared_locks(module: &Module, directories: &[PathBuf]) -> DeclaredLocks
     declared
 }
 
-fn read_all(module: &Module, directories: &[PathBuf]) -> Vec<Annotation> {
+fn read_module_annotations(module: &Module, directories: &[PathBuf]) -> Vec<GuardedByAnnotation> {
     let files: HashSet<_> = module.locations.iter().map(|location| location.file).collect();
     let files = files.into_iter().map(|file| Path::new(&module[file]));
     let find = |file: &Path| {
@@ -73,7 +73,10 @@ fn read_all(module: &Module, directories: &[PathBuf]) -> Vec<Annotation> {
         .collect();
     let (mut seen, mut all) = (due.clone(), Vec::new());
     while !due.is_empty() {
-        let read: Vec<_> = due.par_iter().filter_map(|file| read(file)).collect();
+        let read: Vec<_> = due
+            .par_iter()
+            .filter_map(|file| read_annotations_and_includes(file))
+            .collect();
         due.clear();
         for (annotations, headers) in read {
             all.extend(annotations);
@@ -83,8 +86,8 @@ fn read_all(module: &Module, directories: &[PathBuf]) -> Vec<Annotation> {
     all
 }
 
-/// A file's annotations, and the headers beside it that it includes.
-fn read(file: &Path) -> Option<(Vec<Annotation>, Vec<PathBuf>)> {
+/// Reads a source file. Returns its `guarded_by` annotations, and the headers that it includes with quotes from its own directory.
+fn read_annotations_and_includes(file: &Path) -> Option<(Vec<GuardedByAnnotation>, Vec<PathBuf>)> {
     let text = file
         .is_file()
         .then(|| text_file::read(file, text_file::LIST_LIMIT))?
@@ -97,18 +100,21 @@ fn read(file: &Path) -> Option<(Vec<Annotation>, Vec<PathBuf>)> {
         .filter_map(|name| file.parent()?.join(name).canonicalize().ok())
         .collect();
     let has_any = text.contains("guarded_by") || text.contains("GUARDED_BY");
-    Some((if has_any { annotations(&text) } else { Vec::new() }, headers))
+    Some((if has_any { parse_annotations(&text) } else { Vec::new() }, headers))
 }
 
-fn annotations(text: &str) -> Vec<Annotation> {
-    static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+fn parse_annotations(text: &str) -> Vec<GuardedByAnnotation> {
+    static C_TOKEN_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
         let ignored = r#"//.*|/\*[\s\S]*?\*/|#(?:\\\n|.)*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'"#;
         Regex::new(&format!(r"{ignored}|(\w+|[{{}}();,=])")).expect("the pattern is valid")
     });
-    let tokens: Vec<_> = TOKEN.captures_iter(text).filter_map(|token| token.get(1)).collect();
+    let tokens: Vec<_> = C_TOKEN_PATTERN
+        .captures_iter(text)
+        .filter_map(|token| token.get(1))
+        .collect();
     let word = |at: usize| tokens.get(at).map_or("", |token| token.as_str());
     let is_name = |word: &str| word.starts_with(|c: char| c.is_alphabetic() || c == '_');
-    let (mut found, mut scopes) = (Vec::<Annotation>::new(), Vec::new());
+    let (mut found, mut scopes) = (Vec::<GuardedByAnnotation>::new(), Vec::new());
     // The first token of the declaration, and where the annotations of each open scope begin.
     let mut start = 0;
     for at in 0..tokens.len() {
@@ -133,7 +139,7 @@ fn annotations(text: &str) -> Vec<Annotation> {
                 start = at + 1;
             }
             ";" => start = at + 1,
-            name if is_annotation(name) && word(at + 1) == "(" => {
+            name if is_guarded_by_token(name) && word(at + 1) == "(" => {
                 let mut depth = 0;
                 let close = (at + 1..tokens.len()).find(|n| {
                     depth += i32::from(word(*n) == "(") - i32::from(word(*n) == ")");
@@ -143,7 +149,7 @@ fn annotations(text: &str) -> Vec<Annotation> {
                 let is_in_brackets = |n: &usize| text[..tokens[*n].start()].trim_end().ends_with('[');
                 let mut names = (start..at).filter(|n| !is_in_brackets(n)).map(word);
                 let variable = names.rfind(|word| is_name(word) && !is_syntax(word));
-                found.extend(variable.zip(close).map(|(name, close)| Annotation {
+                found.extend(variable.zip(close).map(|(name, close)| GuardedByAnnotation {
                     structure: None,
                     name: name.into(),
                     lock: text[tokens[at + 1].end()..tokens[close].start()].trim().into(),
@@ -156,14 +162,14 @@ fn annotations(text: &str) -> Vec<Annotation> {
 }
 
 /// Whether a token is a `guarded_by` attribute or macro. `pt_guarded_by` protects a pointer's target, and does not count.
-fn is_annotation(word: &str) -> bool {
+fn is_guarded_by_token(word: &str) -> bool {
     let word = word.trim_matches('_').to_ascii_lowercase();
     word.ends_with("guarded_by") && !word.ends_with("pt_guarded_by")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::annotations;
+    use super::parse_annotations;
 
     #[test]
     fn every_spelling_is_read_with_its_struct() {
@@ -172,7 +178,7 @@ mod tests {
             class API_EXPORT Cache : public Base { void f() { } int hits[SIZE] ABSL_GUARDED_BY(mu_) = 0;\n\
               int *p PT_GUARDED_BY(mu_); struct Shard { long n [[clang::guarded_by(owner()->mu)]]; }; };\n\
             typedef struct { int used GUARDED_BY(m); } pool;";
-        let found = annotations(text);
+        let found = parse_annotations(text);
         let found: Vec<_> = found
             .iter()
             .map(|a| (a.structure.as_deref(), &*a.name, &*a.lock))

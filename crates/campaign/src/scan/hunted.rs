@@ -1,4 +1,5 @@
-//! What the findings of earlier hunts say about a program: proven races, tested hand-offs, call targets and threads.
+//! Extracts facts for the static analysis from the findings of earlier dynamic searches: proven races, accesses that were shown to be
+//! ordered by a value passed under a lock, targets of indirect calls, and thread counts.
 //!
 //! Findings are matched with the bitcode by file name, line and function. So the store may come from another build, and
 //! findings in code that has moved since match nothing.
@@ -7,7 +8,7 @@ use crate::store::{Store, StoreError};
 use deadheat_ir::{Callee, FunctionId, Module, Operation};
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_relay::domain::access_path::Site;
-use deadheat_relay::options::Observed;
+use deadheat_relay::options::DynamicObservations;
 use deadheat_report::finding::{Access, Finding, Frame};
 use deadheat_report::symbol::demangle;
 use deadheat_report::{Notice, confidence, names};
@@ -23,23 +24,23 @@ pub fn findings(directory: &Path) -> Result<Vec<Finding>, StoreError> {
 }
 
 /// Identifies a source line by its number and the name of its file without the directory.
-fn line_of(file: &str, line: u32) -> (&str, u32) {
+fn source_line_key(file: &str, line: u32) -> (&str, u32) {
     (file.rsplit('/').next().unwrap_or(file), line)
 }
 
-/// The instructions on the lines that findings name, and the program's functions by name.
-struct Index<'a> {
+/// An index of a program's IR: the instructions on the source lines that findings name, and the functions by name.
+struct IrSourceIndex<'a> {
     module: &'a Module,
     lines: HashMap<(&'a str, u32), Vec<Site>>,
     functions: HashMap<String, Vec<FunctionId>>,
 }
 
-impl<'a> Index<'a> {
-    fn of(module: &'a Module, accesses: &[&'a Access]) -> Index<'a> {
+impl<'a> IrSourceIndex<'a> {
+    fn for_accesses(module: &'a Module, accesses: &[&'a Access]) -> IrSourceIndex<'a> {
         let frames = accesses.iter().flat_map(|access| &access.stack);
-        let places = frames.map(|frame| line_of(&frame.file, frame.line));
-        let places = places.chain(accesses.iter().map(|access| line_of(&access.file, access.line)));
-        let mut index = Index {
+        let places = frames.map(|frame| source_line_key(&frame.file, frame.line));
+        let places = places.chain(accesses.iter().map(|access| source_line_key(&access.file, access.line)));
+        let mut index = IrSourceIndex {
             module,
             lines: places
                 .filter(|(_, line)| *line > 0)
@@ -54,7 +55,7 @@ impl<'a> Index<'a> {
                 .or_default()
                 .push(id);
             for (instruction, location) in (0..).zip(body.instructions.iter().map(|each| each.location)) {
-                let place = location.map(|at| line_of(&module[module[at].file], module[at].line));
+                let place = location.map(|at| source_line_key(&module[module[at].file], module[at].line));
                 if let Some(sites) = place.and_then(|place| index.lines.get_mut(&place)) {
                     sites.push(Site {
                         function: id.number(),
@@ -66,18 +67,18 @@ impl<'a> Index<'a> {
         index
     }
 
-    fn on_line(&self, file: &'a str, line: u32) -> &[Site] {
-        self.lines.get(&line_of(file, line)).map_or(&[], Vec::as_slice)
+    fn instructions_on_line(&self, file: &'a str, line: u32) -> &[Site] {
+        self.lines.get(&source_line_key(file, line)).map_or(&[], Vec::as_slice)
     }
 
-    fn named(&self, function: &str) -> &[FunctionId] {
+    fn functions_named(&self, function: &str) -> &[FunctionId] {
         self.functions
             .get(&names::function(function))
             .map_or(&[], Vec::as_slice)
     }
 
-    /// The instructions of an access: those at its column, or else all on its line.
-    fn statement(&self, access: &'a Access) -> Vec<Site> {
+    /// The IR instructions of a finding's memory access: those at its source column, or else all on its line.
+    fn instructions_of_access(&self, access: &'a Access) -> Vec<Site> {
         let function = names::function(&access.function);
         let location = |site: &Site| {
             let instruction = &self.module.functions[site.function as usize].instructions[site.instruction as usize];
@@ -87,7 +88,7 @@ impl<'a> Index<'a> {
             location(site).is_some_and(|at| names::function(&demangle(&self.module[at.function])) == function)
         };
         let sites = self
-            .on_line(&access.file, access.line)
+            .instructions_on_line(&access.file, access.line)
             .iter()
             .copied()
             .filter(is_in_function);
@@ -97,33 +98,41 @@ impl<'a> Index<'a> {
     }
 
     /// The indirect call instructions on the source line of a stack frame.
-    fn indirect_calls(&self, frame: &'a Frame) -> impl Iterator<Item = Site> {
-        self.on_line(&frame.file, frame.line).iter().copied().filter(|site| {
-            let instruction = &self.module.functions[site.function as usize].instructions[site.instruction as usize];
-            matches!(
-                instruction.operation,
-                Operation::Call {
-                    callee: Callee::Indirect(_),
-                    ..
-                }
-            )
-        })
+    fn indirect_calls_at_frame(&self, frame: &'a Frame) -> impl Iterator<Item = Site> {
+        self.instructions_on_line(&frame.file, frame.line)
+            .iter()
+            .copied()
+            .filter(|site| {
+                let instruction =
+                    &self.module.functions[site.function as usize].instructions[site.instruction as usize];
+                matches!(
+                    instruction.operation,
+                    Operation::Call {
+                        callee: Callee::Indirect(_),
+                        ..
+                    }
+                )
+            })
     }
 }
 
-/// Maps findings to the program's IR: proven races, tested hand-offs, targets of indirect calls, and thread counts.
-pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
-    let mut observed = Observed::default();
+/// Maps findings to the program's IR: proven races, accesses that were shown to be ordered by a value passed under a lock, targets of
+/// indirect calls, and thread counts.
+pub fn observed(module: &Module, findings: &[Finding]) -> DynamicObservations {
+    let mut observed = DynamicObservations::default();
     let accesses: Vec<&Access> = findings.iter().flat_map(|finding| &finding.accesses).collect();
     if accesses.is_empty() {
         return observed;
     }
-    let index = Index::of(module, &accesses);
+    let index = IrSourceIndex::for_accesses(module, &accesses);
     for frames in accesses.iter().flat_map(|access| access.stack.windows(2)) {
-        for site in index.indirect_calls(&frames[1]) {
-            observed
-                .calls
-                .extend(index.named(&frames[0].function).iter().map(|callee| (site, *callee)));
+        for site in index.indirect_calls_at_frame(&frames[1]) {
+            observed.calls.extend(
+                index
+                    .functions_named(&frames[0].function)
+                    .iter()
+                    .map(|callee| (site, *callee)),
+            );
         }
     }
     for finding in findings {
@@ -131,7 +140,7 @@ pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
         for start in threads.clone().filter_map(|thread| thread.start.as_ref()) {
             let same = threads.clone().filter(|thread| thread.start.as_ref() == Some(start));
             let count = same.map(|thread| thread.number).collect::<BTreeSet<_>>().len();
-            for function in index.named(start) {
+            for function in index.functions_named(start) {
                 let most = observed.threads.entry(*function).or_default();
                 *most = count.max(*most);
             }
@@ -139,7 +148,7 @@ pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
         let (FindingKind::DataRace, [first, second]) = (finding.kind, &finding.accesses[..]) else {
             continue;
         };
-        let sides = [first, second].map(|access| index.statement(access));
+        let sides = [first, second].map(|access| index.instructions_of_access(access));
         if sides.iter().any(Vec::is_empty) {
             continue;
         }
@@ -153,8 +162,8 @@ pub fn observed(module: &Module, findings: &[Finding]) -> Observed {
 }
 
 /// The notice that reports how many of a store's findings apply to the scanned program.
-pub fn notice(findings: &[Finding], observed: &Observed) -> Notice {
-    confidence::hunts_used(
+pub fn notice(findings: &[Finding], observed: &DynamicObservations) -> Notice {
+    confidence::stored_evidence_match_notice(
         findings.len(),
         observed.proven.len(),
         observed.ordered.len(),

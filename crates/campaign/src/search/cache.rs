@@ -3,8 +3,8 @@
 //! A file has names and hashes, and no values of environment variables, arguments or files, so CI can save the directory. Shards
 //! merge their caches by copying the files. A file that is damaged or of another version is ignored.
 
-use super::journal::Journal;
-use crate::program::footprint::Footprint;
+use super::journal::SearchJournal;
+use crate::program::footprint::DependencyFootprint;
 use deadheat_planner::{Cost, Effort};
 use deadheat_report::completeness::{Remaining, Search};
 use deadheat_report::unproven::DisabledSearch;
@@ -19,22 +19,24 @@ use std::path::PathBuf;
 /// The default name of the cache directory inside a store.
 pub const DIRECTORY: &str = "coverage";
 /// The maximum size of a cache entry after decompression.
-const MAX_BYTES: u64 = 256 << 20;
+const MAX_CACHE_ENTRY_BYTES: u64 = 256 << 20;
 
 /// The cached result and progress of the search of one test or hunt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Entry {
+pub struct SearchCacheEntry {
     /// A hash of deadheat's version and of the options that decide what is searched.
     pub settings: String,
-    /// The code, files and variables that the runs depended on. If that is not known, only `share` is kept of the search.
-    pub footprint: Option<Footprint>,
-    /// The [shape](super::summary::shape) of the first run: a hash of its thread switches.
+    /// The code, files and variables that the runs depended on. If that is not known, the entry keeps nothing of the search but its work
+    /// budget, `share`.
+    pub footprint: Option<DependencyFootprint>,
+    /// The [shape](super::summary::hash_thread_switches) of the first run: a hash of its thread switches.
     pub first_run: Option<u64>,
     /// For each synchronisation edge of the search, the hash of the functions on its stack.
     pub functions: Vec<u64>,
     /// The result of a search without findings, if a later invocation may reuse it.
-    pub clean: Option<Clean>,
-    /// The work budget of a search that used it up or finished, but has no `clean` result. The same budget shows its findings again.
+    pub clean: Option<CleanSearchResult>,
+    /// The work budget of a search that used it up or finished, but has no reusable result in `clean`. A search with the same budget shows
+    /// the same findings again.
     pub share: Option<Cost>,
     /// The number of tests that shared the suite's default budget.
     #[serde(default)]
@@ -43,20 +45,20 @@ pub struct Entry {
     pub build: u64,
     /// The results of the schedules that were already run, from which the search can continue.
     #[serde(skip)]
-    pub journal: Option<Journal>,
+    pub journal: Option<SearchJournal>,
 }
 
 /// The result of a search without findings that was complete, or that used up its share of the suite's default budget.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Clean {
+pub struct CleanSearchResult {
     /// The statistics of the search.
     pub search: Search,
-    /// The number of candidates, and how many of them the search resolved.
+    /// The number of race candidates, and how many of them the search resolved.
     #[serde(default)]
     pub candidates: (u32, u32),
     /// The coverage of the exhaustive search, if there was one.
     pub executions: Option<deadheat_report::executions::Executions>,
-    /// The kinds of search that had to stay off.
+    /// The kinds of search that could not be used for this program.
     pub disabled: Vec<DisabledSearch>,
     /// The effort level with which the search ran.
     pub effort: Effort,
@@ -76,27 +78,27 @@ impl Cache {
         Cache { directory }
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    fn entry_path(&self, name: &str) -> PathBuf {
         self.directory
             .join(format!("{}.gz", &blake3::hash(name.as_bytes()).to_hex()[..32]))
     }
 
-    /// The entry with this name.
-    pub fn load(&self, name: &str) -> Option<Entry> {
+    /// Reads the cached search result with this name. Returns `None` if it is missing or damaged.
+    pub fn load_entry(&self, name: &str) -> Option<SearchCacheEntry> {
         let mut bytes = Vec::new();
-        GzDecoder::new(File::open(self.file(name)).ok()?)
-            .take(MAX_BYTES)
+        GzDecoder::new(File::open(self.entry_path(name)).ok()?)
+            .take(MAX_CACHE_ENTRY_BYTES)
             .read_to_end(&mut bytes)
             .ok()?;
         let (head, journal) = bytes.split_at(memchr::memchr(b'\n', &bytes)?);
-        Some(Entry {
+        Some(SearchCacheEntry {
             journal: postcard::from_bytes(&journal[1..]).ok()?,
             ..serde_json::from_slice(head).ok()?
         })
     }
 
     /// Replaces the entry with this name. The file is not synced, since its checksum reveals truncation by a crash.
-    pub fn save(&self, name: &str, entry: &Entry) -> io::Result<()> {
+    pub fn save_entry(&self, name: &str, entry: &SearchCacheEntry) -> io::Result<()> {
         let mut bytes = serde_json::to_vec(entry)?;
         bytes.push(b'\n');
         bytes.extend(postcard::to_vec(&entry.journal).map_err(io::Error::other)?);
@@ -107,13 +109,13 @@ impl Cache {
             .tempfile_in(&self.directory)?;
         let mut encoder = GzEncoder::new(draft, Compression::fast());
         encoder.write_all(&bytes)?;
-        encoder.finish()?.persist(self.file(name))?;
+        encoder.finish()?.persist(self.entry_path(name))?;
         Ok(())
     }
 
     /// Removes the entry with this name, if there is one.
-    pub fn remove(&self, name: &str) -> io::Result<()> {
-        match fs::remove_file(self.file(name)) {
+    pub fn remove_entry(&self, name: &str) -> io::Result<()> {
+        match fs::remove_file(self.entry_path(name)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }

@@ -6,24 +6,26 @@ use deadheat_planner::policies::thread_steps;
 use deadheat_planner::{RunEnd, RunSummary};
 use deadheat_wire::plan::ProcessName;
 
-/// A hash of a run's thread switches and step count. Unlike the schedule hash, it omits site numbers, which change with any function.
-pub fn shape(run: &Run) -> u64 {
+/// A hash of a run's thread switches and step count. Unlike the schedule hash, it omits the numbers of instrumented statements, which
+/// change whenever any function changes.
+pub fn hash_thread_switches(run: &Run) -> u64 {
     let switches = &run.records.switches;
     let mut hash = Fnv::default();
     // Only a sequence of unknown length cannot be encoded.
     postcard::to_extend(&switches.count(), &mut hash).unwrap_or_default();
-    for switch in switches.decoded() {
+    for switch in switches.decode_switches() {
         postcard::to_extend(&switch, &mut hash).unwrap_or_default();
     }
     postcard::to_extend(&run.records.counts().steps, &mut hash).unwrap_or_default();
     hash.number()
 }
 
-/// The summary of a run, without the classes of its edges. The caller decides whether it failed.
-pub fn of(run: &Run) -> RunSummary {
+/// Summarises a run for the planner. The classification of its synchronisation edges is left empty, and the caller decides whether it
+/// failed.
+pub fn summarise_run(run: &Run) -> RunSummary {
     let records = &run.records;
     let ended = records.ended.as_ref();
-    let switches = records.switches.decoded();
+    let switches = records.switches.decode_switches();
     let steps = |steps| thread_steps(switches.filter(|switch| switch.process == ProcessName::FIRST), steps);
     let mut thread_steps = ended.map(|ended| steps(ended.steps)).unwrap_or_default();
     if let Some(main) = thread_steps.first_mut() {

@@ -1,9 +1,9 @@
 //! Resumes a search from its cached state, and saves the new state to the cache.
 
 use super::hunt::Searched;
-use crate::program::footprint::{Footprint, Footprints};
-use crate::search::cache::{Cache, Clean, Entry};
-use crate::search::journal::Journal;
+use crate::program::footprint::{DependencyFootprint, FootprintCalculator};
+use crate::search::cache::{Cache, CleanSearchResult, SearchCacheEntry};
+use crate::search::journal::SearchJournal;
 use deadheat_confirm::Program;
 use deadheat_planner::{Cost, Effort};
 use std::collections::HashSet;
@@ -11,28 +11,30 @@ use std::io;
 
 /// Loads, validates and saves the cache entry of one test or hunt.
 #[derive(Clone, Debug)]
-pub(super) struct Continuation {
+pub(super) struct SearchResumer {
     cache: Cache,
     name: String,
     settings: String,
     /// The hash of the executable.
     build: u64,
     /// The stored cache entry, if it is still valid.
-    entry: Option<Entry>,
+    entry: Option<SearchCacheEntry>,
     /// Whether the cache had an entry that is no longer valid.
     pub has_changed: bool,
-    /// The number of tests that are selected in this invocation.
+    /// The number of tests that are selected in this invocation, which share the suite's default budget.
     pub selected: usize,
-    /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges in the stored search, even if its entry is invalid.
+    /// The hashes of the functions on the stacks of the synchronisation operations that the stored search tested, even if its cache entry
+    /// is invalid; see [`EdgeStartCodeInfo::functions`](deadheat_planner::EdgeStartCodeInfo::functions).
     pub earlier_functions: HashSet<u64>,
-    /// The footprint and the hash of the thread switches of the first run, if that was made separately from the hunt.
-    first_run: (Option<Footprint>, Option<u64>),
+    /// The footprint (the code, files and variables used) and the hash of the thread switches of the test's first run, if that run was made
+    /// separately from the search.
+    first_run: (Option<DependencyFootprint>, Option<u64>),
 }
 
-impl Continuation {
-    /// Creates a continuation without loaded state. Saving it replaces the cache entry with this name.
-    pub fn new(cache: Cache, name: String, settings: String, build: u64) -> Continuation {
-        Continuation {
+impl SearchResumer {
+    /// Creates the handle for the cache entry with this name, without loading the entry. Saving replaces that entry.
+    pub fn new(cache: Cache, name: String, settings: String, build: u64) -> SearchResumer {
+        SearchResumer {
             cache,
             name,
             settings,
@@ -45,12 +47,12 @@ impl Continuation {
         }
     }
 
-    /// Reads the entry, and keeps it if nothing that its runs depended on has changed.
-    pub fn load(&mut self, program: &Program, footprints: &Footprints) {
-        let stored = self.cache.load(&self.name);
+    /// Reads the cache entry, and keeps it if none of the code, files and variables that its runs depended on has changed.
+    pub fn load_entry_if_valid(&mut self, program: &Program, footprints: &FootprintCalculator) {
+        let stored = self.cache.load_entry(&self.name);
         self.has_changed = stored.is_some();
         self.earlier_functions = stored.iter().flat_map(|entry| &entry.functions).copied().collect();
-        let is_unchanged = |entry: &Entry| match &entry.footprint {
+        let is_unchanged = |entry: &SearchCacheEntry| match &entry.footprint {
             Some(footprint) => footprints.is_unchanged(footprint, program),
             None => entry.build == self.build,
         };
@@ -58,10 +60,15 @@ impl Continuation {
         self.has_changed &= self.entry.is_none();
     }
 
-    /// Drops the cache entry unless the first run matches the stored one. That catches changes which the footprint cannot detect.
-    pub fn check_first_run(&mut self, footprint: Option<Footprint>, schedule: Option<u64>) {
-        let differs = |entry: &mut Entry| {
-            let is_covered = |known: &Footprint| footprint.as_ref().is_some_and(|now| known.covers(now));
+    /// Drops the cache entry unless the test's first run matches the stored one. That catches changes which the hash of the test's
+    /// dependencies (its footprint) cannot detect.
+    pub fn invalidate_if_first_run_differs(&mut self, footprint: Option<DependencyFootprint>, schedule: Option<u64>) {
+        let differs = |entry: &mut SearchCacheEntry| {
+            let is_covered = |known: &DependencyFootprint| {
+                footprint
+                    .as_ref()
+                    .is_some_and(|now| known.includes_dependencies_of(now))
+            };
             entry.first_run != schedule || !entry.footprint.as_ref().is_none_or(is_covered)
         };
         self.has_changed |= self.entry.take_if(differs).is_some();
@@ -70,9 +77,9 @@ impl Continuation {
 
     /// Drops the stored result unless it satisfies this effort. A test that is not limited by the suite's default budget needs a complete
     /// result. So does one that shares that budget with fewer tests than before, since it can get more of the common pool.
-    pub fn require(&mut self, effort: Effort, has_price: bool) {
+    pub fn drop_insufficient_cached_result(&mut self, effort: Effort, has_price: bool) {
         let is_among_fewer = self.entry.as_ref().is_some_and(|entry| self.selected < entry.selected);
-        let suffices = |clean: &Clean| {
+        let suffices = |clean: &CleanSearchResult| {
             (effort == clean.effort || effort == Effort::Normal)
                 && (has_price && !is_among_fewer || clean.remaining.is_empty())
         };
@@ -82,29 +89,31 @@ impl Continuation {
     }
 
     /// The cached result of a search without findings, which need not be repeated.
-    pub fn clean(&self) -> Option<&Clean> {
+    pub fn cached_clean_result(&self) -> Option<&CleanSearchResult> {
         self.entry.as_ref()?.clean.as_ref()
     }
 
     /// The work budget with which the stored search showed its findings.
-    pub fn share(&self) -> Option<Cost> {
+    pub fn cached_work_budget(&self) -> Option<Cost> {
         self.entry.as_ref()?.share
     }
 
-    /// Takes the journal of the search to continue. A journal contains addresses, so it is empty unless the build is the same.
-    pub fn take_journal(&mut self) -> Journal {
+    /// Takes the journal, the recorded results of the schedules that the cached search has run. A journal contains addresses, so it is
+    /// empty unless the build is the same.
+    pub fn take_journal(&mut self) -> SearchJournal {
         let entry = self.entry.as_mut().filter(|entry| entry.build == self.build);
         entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
     }
 
-    /// Stores the result of a search without findings (`clean`) and the journal. Without a footprint neither can be trusted later, so only
-    /// the work budget is stored, which still gives the same search.
-    pub fn save(
+    /// Stores the result of a search without findings (`clean`) and the journal of its schedules in the cache. If the code and files that
+    /// the runs depended on are unknown, neither can be trusted later, so only the work budget is stored, which still gives the same
+    /// search.
+    pub fn save_search_state(
         &self,
         searched: &mut Searched,
-        clean: Option<Clean>,
+        clean: Option<CleanSearchResult>,
         program: &Program,
-        footprints: &Footprints,
+        footprints: &FootprintCalculator,
     ) -> io::Result<()> {
         if searched.is_empty {
             return Ok(());
@@ -119,7 +128,7 @@ impl Continuation {
             .footprint
             .take()
             .filter(|_| clean.is_some() || journal.is_some() || searched.share.is_some());
-        let merge = |all: Footprint, more| footprints.merged(&all, more, program);
+        let merge = |all: DependencyFootprint, more| footprints.merge_if_unchanged(&all, more, program);
         let is_known = self.first_run.0.is_some() || self.first_run.1.is_none();
         let footprint = own
             .filter(|_| is_known)
@@ -130,12 +139,12 @@ impl Continuation {
             (None, None)
         };
         if footprint.is_none() && searched.share.is_none() {
-            return self.forget();
+            return self.remove_cache_entry();
         }
         let (settings, first_run) = (self.settings.clone(), self.first_run.1);
-        self.cache.save(
+        self.cache.save_entry(
             &self.name,
-            &Entry {
+            &SearchCacheEntry {
                 settings,
                 footprint,
                 first_run,
@@ -149,8 +158,8 @@ impl Continuation {
         )
     }
 
-    /// Removes the entry.
-    pub fn forget(&self) -> io::Result<()> {
-        self.cache.remove(&self.name)
+    /// Removes this search's entry from the cache.
+    pub fn remove_cache_entry(&self) -> io::Result<()> {
+        self.cache.remove_entry(&self.name)
     }
 }

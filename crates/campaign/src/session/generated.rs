@@ -1,7 +1,10 @@
 //! Searches generated tests. In a normal run such a test only describes its operations; its scenarios (concurrent calls) are searched here.
 //!
 //! The search of a scenario is cheap and proves nothing. When a run shows a possible bug (a *lead*), the scenario is shrunk, and a normal
-//! hunt tries to prove it. The scenario is a part of the plan, so findings belong to the test's own input, and replay like any other.
+//! hunt tries to prove it. Scenarios have a search of their own because the runs that every hunt makes would cost more than all executions
+//! of most scenarios.
+//!
+//! The scenario is a part of the run's plan, so findings belong to the test's own input, and replay like any other.
 
 mod blocking;
 mod driver;
@@ -10,26 +13,26 @@ mod leads;
 mod omissions;
 mod searcher;
 
-use super::collector::Collector;
+use super::collector::FindingCollector;
 use super::hunt::{Given, Searched, hunt_one};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
 use deadheat_planner::Effort;
 use deadheat_report::Remaining;
 use deadheat_report::completeness;
-use deadheat_report::notice::{BaselineNotice, GeneratedNotice, Notice};
+use deadheat_report::notice::{DefaultScheduleNotice, GeneratedTestNotice, Notice};
 use deadheat_wire::scenario::{self, Values};
-use driver::Driver;
+use driver::GeneratedTestDriver;
 use std::time::{Duration, Instant};
 
-/// The time limit of one run of a scenario, unless the user gives one.
-const RUN_LIMIT: Duration = Duration::from_secs(20);
+/// The time limit of one run of a scenario (a set of concurrent calls in a generated test), unless the user gives one.
+const DEFAULT_SCENARIO_RUN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Tests one program with one input, and then the scenarios of its generated tests.
-pub(super) fn hunt(
+/// Searches one program with one input for bugs, and then the scenarios (sets of concurrent calls) of its generated tests, if it has any.
+pub(super) fn hunt_program_and_scenarios(
     program: Program,
     options: &Options,
-    collector: &Collector,
+    collector: &FindingCollector,
     given: Given<'_>,
 ) -> Result<(Hunt, Searched), HuntError> {
     let (footprints, suite) = (given.footprints, given.suite.as_ref());
@@ -51,7 +54,7 @@ pub(super) fn hunt(
     };
     hunt.report
         .notices
-        .retain(|notice| *notice != Notice::Baseline(BaselineNotice::SingleThreaded));
+        .retain(|notice| *notice != Notice::Baseline(DefaultScheduleNotice::SingleThreaded));
     // The cache would know only the code that describes the tests.
     (searched.journal, searched.footprint) = (None, None);
     let stats = &mut hunt.report.stats;
@@ -60,23 +63,23 @@ pub(super) fn hunt(
         client: None,
         oracle: Default::default(),
         host: Some(host),
-        ..options.stage(RUN_LIMIT)
+        ..options.stage(DEFAULT_SCENARIO_RUN_TIMEOUT)
     };
     let mut stage = Stage::new(program, stage_options)?;
     stage.know_modules(&records.modules);
     stage.leave_network(&records);
-    stage.serve_scenarios(&records);
-    let was_refused = |values: &Values| scenario::refuses_first_thread(values);
+    stage.enable_forking_at_test_start(&records);
+    let was_refused = |values: &Values| scenario::is_harness_thread_disabled(values);
     let is_in_harness = options
         .previous_run
         .as_ref()
         .is_some_and(|first| first.harness_threads > 0);
     let has_harness_thread =
         records.started_threads() > 0 && (is_in_harness || options.first_scenario.as_ref().is_some_and(was_refused));
-    for (number, description) in (0..).zip(records.generated.tests()) {
+    for (number, description) in (0..).zip(records.generated.test_descriptions()) {
         let Some(description) = description else {
-            hunt.report.notices.push(GeneratedNotice::OtherVersion.into());
-            Remaining::Error.add_to(&mut hunt.report.stats.remaining);
+            hunt.report.notices.push(GeneratedTestNotice::OtherVersion.into());
+            Remaining::Error.merge_into(&mut hunt.report.stats.remaining);
             continue;
         };
         let (begun, budget) = (
@@ -97,13 +100,13 @@ pub(super) fn hunt(
             has_harness_thread,
             description,
         };
-        Driver::new(&stage, &test, options, collector, footprints, &mut hunt).run()?;
+        GeneratedTestDriver::new(&stage, &test, options, collector, footprints, &mut hunt).search_all_scenarios()?;
         hunt.report.stats.seconds += begun.elapsed().as_secs_f64();
     }
     let stats = &mut hunt.report.stats;
     stats.runs += stage.runs();
     if let Some(record) = stats.record {
-        stats.conclude(record, stats.remaining.clone());
+        stats.decide_completeness(record, stats.remaining.clone());
     }
     hunt.interrupted |= stage.interrupted();
     hunt.report.sort();

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 #[derive(Debug, Default)]
-pub(super) struct Totals {
+pub(super) struct SessionTotals {
     /// Whether the command gives a verdict. `detect`, `confirm` and `explore` do not.
     has_verdict: bool,
     /// The merged findings of all hunts, by fingerprint.
@@ -27,30 +27,30 @@ pub(super) struct Totals {
     pub new_labels: std::collections::BTreeSet<i64>,
 }
 
-impl Totals {
-    pub fn new(has_verdict: bool) -> Totals {
-        Totals {
+impl SessionTotals {
+    pub fn new(has_verdict: bool) -> SessionTotals {
+        SessionTotals {
             has_verdict,
-            ..Totals::default()
+            ..SessionTotals::default()
         }
     }
 
     /// Records the store that a part of the session could write. It is kept if later writes fail, since it still has the earlier findings.
-    pub fn note_store(&mut self, written: Option<PathBuf>) {
+    pub fn record_written_store_path(&mut self, written: Option<PathBuf>) {
         self.was_writable |= written.is_some();
         self.store = written.or(self.store.take().filter(|_| self.was_writable));
     }
 
     /// Adds the results of a hunt with this input.
-    pub fn take_in(&mut self, hunt: Hunt, input: Option<&ChosenInput>) {
+    pub fn add_hunt(&mut self, hunt: Hunt, input: Option<&ChosenInput>) {
         self.trouble = self.trouble.take().or(hunt.trouble);
-        self.note_store(hunt.store);
+        self.record_written_store_path(hunt.store);
         self.new_labels.extend(hunt.handed_on.new_labels);
         self.stats.take_in(hunt.report.stats);
-        self.note(hunt.report.notices);
+        self.add_new_notices(hunt.report.notices);
         for mut finding in hunt.report.findings {
             finding.input = finding.input.or_else(|| input.cloned());
-            merge::add(&mut self.findings, finding);
+            merge::insert_or_merge(&mut self.findings, finding);
         }
         for fingerprint in &hunt.handed_on.left_out {
             if let Some(known) = self.findings.get_mut(fingerprint) {
@@ -60,12 +60,12 @@ impl Totals {
     }
 
     /// Puts notices before those collected so far.
-    pub fn put_first(&mut self, notices: Vec<Notice>) {
+    pub fn prepend_notices(&mut self, notices: Vec<Notice>) {
         let later = std::mem::replace(&mut self.notices, notices);
-        self.note(later);
+        self.add_new_notices(later);
     }
 
-    fn note(&mut self, notices: Vec<Notice>) {
+    fn add_new_notices(&mut self, notices: Vec<Notice>) {
         for notice in notices {
             let libraries = self.notices.iter_mut().find_map(|known| match known {
                 Notice::Limit(Limit::UninstrumentedLibraries(libraries)) => Some(libraries),
@@ -83,22 +83,22 @@ impl Totals {
     }
 
     /// Records a reason why the session is incomplete. A command that gives no verdict records only unproven failures.
-    pub fn leave(&mut self, reason: Remaining) {
+    pub fn mark_incomplete(&mut self, reason: Remaining) {
         if self.has_verdict || reason.is_unproven_failure() {
-            self.stats.leave(reason);
+            self.stats.mark_incomplete(reason);
         }
     }
 
-    /// Records the verdict of a session whose source had no input that needs a hunt.
-    pub fn conclude_if_empty(&mut self) {
+    /// Records the verdict of a session in which no input needed to be searched for bugs.
+    pub fn set_verdict_if_nothing_hunted(&mut self) {
         if self.has_verdict {
-            self.stats.conclude_if_empty();
+            self.stats.decide_completeness_if_unset();
         }
     }
 }
 
 /// Records in `earlier` what a hunt proved and, with `shares_work`, what it tried, so that hunts with later inputs can skip that.
-pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
+pub(super) fn pass_on_to_later_hunts(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
     earlier.sites = hunt.handed_on.sites.clone();
     let proven = hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected);
     for finding in proven.filter(|f| !f.is_in_shared_code()) {
@@ -121,9 +121,9 @@ mod tests {
     #[test]
     fn the_uninstrumented_libraries_of_all_tests_are_one_list() {
         let notice = |names: [&str; 2]| Notice::Limit(Limit::UninstrumentedLibraries(names.map(String::from).into()));
-        let mut totals = Totals::new(true);
-        totals.note(vec![notice(["libz.so", "libssl.so"])]);
-        totals.note(vec![notice(["libcurl.so", "libz.so"])]);
+        let mut totals = SessionTotals::new(true);
+        totals.add_new_notices(vec![notice(["libz.so", "libssl.so"])]);
+        totals.add_new_notices(vec![notice(["libcurl.so", "libz.so"])]);
         let all = ["libcurl.so", "libssl.so", "libz.so"].map(String::from);
         assert_eq!(
             totals.notices,

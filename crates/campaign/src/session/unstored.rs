@@ -14,15 +14,15 @@ use std::os::unix::ffi::OsStrExt;
 
 /// Tracks the findings of a session that could not be written to the store.
 #[derive(Debug, Default)]
-pub(super) struct Unstored {
-    pub exist: bool,
+pub(super) struct UnstoredFindings {
+    pub has_any: bool,
     /// The shell command that replays each unstored finding, by its replay token.
     commands: HashMap<String, String>,
 }
 
-impl Unstored {
+impl UnstoredFindings {
     /// Records which findings of a hunt are missing from the store, and returns their ids. `input` is the input that the hunt used.
-    pub fn take_in(&mut self, hunt: &Hunt, store: Option<&Store>, input: &Input) -> Vec<String> {
+    pub fn record_missing_findings(&mut self, hunt: &Hunt, store: Option<&Store>, input: &Input) -> Vec<String> {
         let is_stored = |finding: &&Finding| {
             let stored = store.map(|store| store.finding(&finding.fingerprint, input.program, hunt.handed_on.input));
             matches!(stored, Some(Ok(Some(stored))) if stored.id == finding.id && stored.verdict >= finding.verdict)
@@ -32,17 +32,17 @@ impl Unstored {
             let commands = finding
                 .replay
                 .iter()
-                .map(|token| (token.clone(), command(token, input)));
+                .map(|token| (token.clone(), replay_command(token, input)));
             self.commands.extend(commands);
             ids.push(finding.id.clone());
         }
-        self.exist |= !ids.is_empty();
+        self.has_any |= !ids.is_empty();
         ids
     }
 
     /// Makes the ids of a session's merged findings unique. Returns a notice with the commands of those without a stored run.
-    pub fn resolve(&self, findings: &mut [Finding], store: Option<&Store>) -> Option<Notice> {
-        if !self.exist {
+    pub fn assign_unique_ids(&self, findings: &mut [Finding], store: Option<&Store>) -> Option<Notice> {
+        if !self.has_any {
             return None;
         }
         let last_stored = store.and_then(|store| store.last_label().ok()).unwrap_or(0);
@@ -69,8 +69,9 @@ impl Unstored {
     }
 }
 
-/// The shell command that replays a token with this input. If the input has standard input, the command has the placeholder `FILE` for it.
-pub(super) fn command(token: &str, input: &Input) -> String {
+/// The shell command that replays a run from its `token` (its encoded schedule) with this input. If the input has standard input, the
+/// command has the placeholder `FILE` for it.
+pub(super) fn replay_command(token: &str, input: &Input) -> String {
     let mut words: Vec<Vec<u8>> = Vec::new();
     if std::env::current_dir().is_ok_and(|here| here.as_os_str().as_bytes() != input.directory) {
         words.extend([b"-C".into(), input.directory.clone()]);

@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 /// A unit of work that is assigned to one shard: a test, an input or a file.
 #[derive(Clone, Debug)]
-pub struct Unit {
+pub struct ShardWorkUnit {
     /// The unit's name, which is the same on every machine.
     pub name: String,
     /// The unit's cost, in any measure that all units share.
@@ -13,10 +13,10 @@ pub struct Unit {
 }
 
 /// A boundary between two shards' files may move by 1/N of a shard's weight, so that it falls between directories that are far apart.
-const SLACK_DIVISOR: u128 = 5;
+const BOUNDARY_SLACK_DIVISOR: u128 = 5;
 
 /// Assigns each unit to a shard, and returns the shard numbers. Heaviest first, each unit goes to the shard with the least weight so far.
-pub fn balanced(units: &[Unit], count: u32) -> Vec<u32> {
+pub fn assign_by_weight(units: &[ShardWorkUnit], count: u32) -> Vec<u32> {
     let mut order: Vec<usize> = (0..units.len()).collect();
     order.sort_by_key(|n| (Reverse(units[*n].weight), &units[*n].name));
     let mut loads: BinaryHeap<Reverse<(u64, u32)>> = (1..=count).map(|index| Reverse((0, index))).collect();
@@ -32,7 +32,7 @@ pub fn balanced(units: &[Unit], count: u32) -> Vec<u32> {
 }
 
 /// The shard of each file. Shards get ranges of the sorted paths, so files of one directory mostly stay together.
-pub fn by_directory(files: &[Unit], count: u32) -> Vec<u32> {
+pub fn assign_by_directory(files: &[ShardWorkUnit], count: u32) -> Vec<u32> {
     let mut order: Vec<usize> = (0..files.len()).collect();
     order.sort_by(|a, b| files[*a].name.split('/').cmp(files[*b].name.split('/')));
     // The weight of the files before each possible cut.
@@ -48,7 +48,7 @@ pub fn by_directory(files: &[Unit], count: u32) -> Vec<u32> {
         _ => 0,
     };
     let (total, count) = (before[files.len()], u128::from(count));
-    let slack = total / count / SLACK_DIVISOR;
+    let slack = total / count / BOUNDARY_SLACK_DIVISOR;
     let (mut shards, mut start) = (vec![1; files.len()], 0);
     for index in 1..=count {
         let ideal = total * index / count;
@@ -66,8 +66,8 @@ pub fn by_directory(files: &[Unit], count: u32) -> Vec<u32> {
 mod tests {
     use super::*;
 
-    fn units(all: &[(&str, u64)]) -> Vec<Unit> {
-        let unit = |&(name, weight): &(&str, u64)| Unit {
+    fn units(all: &[(&str, u64)]) -> Vec<ShardWorkUnit> {
+        let unit = |&(name, weight): &(&str, u64)| ShardWorkUnit {
             name: name.into(),
             weight,
         };
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn a_long_test_gets_a_shard_to_itself() {
         let tests = units(&[("a", 10), ("b", 10), ("long", 40), ("c", 10), ("d", 10)]);
-        assert_eq!(balanced(&tests, 2), [2, 2, 1, 2, 2]);
+        assert_eq!(assign_by_weight(&tests, 2), [2, 2, 1, 2, 2]);
     }
 
     #[test]
@@ -85,7 +85,7 @@ mod tests {
         let names = ["d/a/1", "d/a/2", "d/a/3", "d/a/4", "d/a/5", "d/a/6", "d/a/7"];
         let names = names.into_iter().chain(["d/b/1", "d/b/2", "d/b/3", "d/b/4", "d/b/5"]);
         let files = units(&names.map(|name| (name, 10)).collect::<Vec<_>>());
-        assert_eq!(by_directory(&files, 2), [1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2]);
+        assert_eq!(assign_by_directory(&files, 2), [1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2]);
     }
 
     #[test]
@@ -93,13 +93,13 @@ mod tests {
         let mut rng = deadheat_schedule::Rng::new(38);
         for _ in 0..200 {
             let (length, count) = (rng.bits() % 40, 1 + (rng.bits() % 12) as u32);
-            let unit = |n| Unit {
+            let unit = |n| ShardWorkUnit {
                 name: format!("d{}/f{n}", rng.bits() % 5),
                 weight: rng.bits() % 100,
             };
-            let forwards: Vec<Unit> = (0..length).map(unit).collect();
-            let backwards: Vec<Unit> = forwards.iter().rev().cloned().collect();
-            for split in [balanced, by_directory] {
+            let forwards: Vec<ShardWorkUnit> = (0..length).map(unit).collect();
+            let backwards: Vec<ShardWorkUnit> = forwards.iter().rev().cloned().collect();
+            for split in [assign_by_weight, assign_by_directory] {
                 let shards = split(&forwards, count);
                 assert!(shards.iter().eq(split(&backwards, count).iter().rev()));
                 assert!(shards.iter().all(|index| (1..=count).contains(index)));

@@ -1,11 +1,11 @@
-//! Replays a stored execution in gdb, with a plan that stops it at each place that a [`Guide`] lists.
+//! Replays a stored execution in gdb, with a plan that stops it at each place that a [`DebuggerScriptInput`] lists.
 
 use crate::store::Execution;
 use crate::store::token::Token;
 use deadheat_confirm::{Run, RunError, Stage};
 use deadheat_model::{FindingKind, ThreadId};
 use deadheat_report::Finding;
-use deadheat_report::debugger::{Guide, Position, Stop, Trigger, is_stuck};
+use deadheat_report::debugger::{DebuggerScriptInput, DebuggerStop, Position, StopTrigger, ends_with_stuck_threads};
 use deadheat_wire::plan::{Mode, Plan, ProcessName, StopAt, Targets};
 use deadheat_wire::released;
 use std::io;
@@ -14,23 +14,23 @@ use std::process::ExitStatus;
 /// A stored execution, prepared for replay in gdb with the places at which to stop.
 pub struct Debugging {
     plan: Plan,
-    guide: Guide,
+    guide: DebuggerScriptInput,
     /// The number of the race or API misuse, among those that the run records, at which to stop.
     number: Option<u32>,
 }
 
 impl Debugging {
-    /// Decides where gdb stops in `execution`. Runs the program on `stage` if that is needed to find the place, or a plan without
-    /// detection.
+    /// Decides where gdb stops in `execution`. Runs the program with the launcher `stage` if that is needed to find the place, or to find a
+    /// plan that repeats the run without race detection.
     pub fn prepare(stage: &Stage, execution: &Execution, finding: Option<&Finding>) -> Result<Debugging, RunError> {
         let mut debugging = Debugging {
             plan: execution.plan.clone(),
-            guide: guide(execution, finding),
+            guide: debugger_stop_guide(execution, finding),
             number: execution.meeting,
         };
-        let ends = |finding: &Finding| is_stuck(finding) || finding.kind == FindingKind::Crash;
-        let is_unplaced = finding.is_none_or(|f| debugging.guide.stops[0].trigger == Trigger::End && !ends(f))
-            && execution.plan.version > released::OLDEST;
+        let ends = |finding: &Finding| ends_with_stuck_threads(finding) || finding.kind == FindingKind::Crash;
+        let is_unplaced = finding.is_none_or(|f| debugging.guide.stops[0].trigger == StopTrigger::End && !ends(f))
+            && execution.plan.version > released::OLDEST_RELEASED_VERSION;
         if !is_unplaced && debugging.can_step() {
             return Ok(debugging);
         }
@@ -39,44 +39,45 @@ impl Debugging {
             ..execution.plan.clone()
         })?;
         if is_unplaced {
-            let trigger = trigger(&run, finding.is_none());
-            debugging.guide.stops[0] = Stop::at(trigger);
-            let misuse = run.records.misuses.first().filter(|_| trigger == Trigger::Misuse);
+            let trigger = choose_stop_trigger(&run, finding.is_none());
+            debugging.guide.stops[0] = DebuggerStop::from_trigger(trigger);
+            let misuse = run.records.misuses.first().filter(|_| trigger == StopTrigger::Misuse);
             debugging.number = misuse.map(|misuse| misuse.number).or(execution.meeting);
         }
         if !debugging.can_step() {
-            debugging.plan = without_detection(stage, &execution.plan, &run)?.unwrap_or(debugging.plan);
+            debugging.plan = plan_without_detection(stage, &execution.plan, &run)?.unwrap_or(debugging.plan);
         }
         Ok(debugging)
     }
 
-    /// Whether breakpoints work. Detection needs a GS base with which Linux lets no debugger write a register.
+    /// Whether breakpoints work in this replay. They do not with race detection, which sets the GS base register to a value with which
+    /// Linux lets no debugger write a register.
     pub fn can_step(&self) -> bool {
         !self.plan.mode.detects()
     }
 
     /// Starts gdb and waits for it to end.
     pub fn start(&self, stage: &Stage) -> io::Result<ExitStatus> {
-        let stop_at = |stop: &Stop| match stop.trigger {
-            Trigger::Race => Some(self.number.map_or(StopAt::FirstRace, StopAt::Meeting)),
-            Trigger::Misuse => self.number.map(StopAt::Misuse),
-            Trigger::StaleRead => Some(StopAt::StaleRead),
-            Trigger::FreedUse => Some(StopAt::FreedUse),
-            Trigger::End => None,
-            Trigger::Event(thread, at) if at.resumed => {
+        let stop_at = |stop: &DebuggerStop| match stop.trigger {
+            StopTrigger::Race => Some(self.number.map_or(StopAt::FirstRace, StopAt::Meeting)),
+            StopTrigger::Misuse => self.number.map(StopAt::Misuse),
+            StopTrigger::StaleRead => Some(StopAt::StaleRead),
+            StopTrigger::FreedUse => Some(StopAt::FreedUse),
+            StopTrigger::End => None,
+            StopTrigger::Event(thread, at) if at.resumed => {
                 Some(StopAt::Resumption(ProcessName(at.process), ThreadId(thread), at.step))
             }
-            Trigger::Event(thread, at) => Some(StopAt::Step(ProcessName(at.process), ThreadId(thread), at.step)),
+            StopTrigger::Event(thread, at) => Some(StopAt::Step(ProcessName(at.process), ThreadId(thread), at.step)),
         };
         let stops: Vec<_> = self.guide.stops.iter().map(stop_at).collect();
         stage
             .executor()
-            .debug(&self.plan, &stops, &serde_json::to_string(&self.guide)?)
+            .run_in_gdb(&self.plan, &stops, &serde_json::to_string(&self.guide)?)
     }
 }
 
 /// A plan without detection under which the program repeats `run`, if there is one.
-fn without_detection(stage: &Stage, plan: &Plan, run: &Run) -> Result<Option<Plan>, RunError> {
+fn plan_without_detection(stage: &Stage, plan: &Plan, run: &Run) -> Result<Option<Plan>, RunError> {
     let result = |run: &Run| {
         (
             run.records.schedule_hash(),
@@ -98,12 +99,12 @@ fn without_detection(stage: &Stage, plan: &Plan, run: &Run) -> Result<Option<Pla
     Ok(None)
 }
 
-fn guide(execution: &Execution, finding: Option<&Finding>) -> Guide {
+fn debugger_stop_guide(execution: &Execution, finding: Option<&Finding>) -> DebuggerScriptInput {
     let token = finding.and_then(|finding| Token::decode(finding.replay.as_ref()?).ok());
     let is_traced = token.is_some_and(|token| token.schedule_hash == execution.schedule_hash);
-    let mut guide = Guide::new(finding, is_traced);
+    let mut guide = DebuggerScriptInput::new(finding, is_traced);
     // The first release's runtime stops only at races and misuses.
-    if execution.plan.version == released::OLDEST && guide.stops[0].trigger == Trigger::FreedUse {
+    if execution.plan.version == released::OLDEST_RELEASED_VERSION && guide.stops[0].trigger == StopTrigger::FreedUse {
         guide.stops[0] = guide.stops[1].clone();
     }
     guide
@@ -111,21 +112,21 @@ fn guide(execution: &Execution, finding: Option<&Finding>) -> Guide {
 
 /// Chooses where gdb stops: the likely cause of what `run` shows. Races and misuses count only if `may_be_any`, that is, no finding is
 /// known.
-fn trigger(run: &Run, may_be_any: bool) -> Trigger {
+fn choose_stop_trigger(run: &Run, may_be_any: bool) -> StopTrigger {
     let records = &run.records;
     let preemption = records.switches.iter().rfind(|switch| switch.preempts);
     if may_be_any && !(records.meetings.is_empty() && records.unordered.is_empty()) {
-        Trigger::Race
+        StopTrigger::Race
     } else if records.weak.as_ref().is_some_and(|weak| !weak.choices.is_empty()) {
-        Trigger::StaleRead
+        StopTrigger::StaleRead
     } else if records.deadlock.is_some() || records.hang.is_some() {
-        Trigger::End
+        StopTrigger::End
     } else if !records.freed_uses.is_empty() {
-        Trigger::FreedUse
+        StopTrigger::FreedUse
     } else if may_be_any && !records.misuses.is_empty() {
-        Trigger::Misuse
+        StopTrigger::Misuse
     } else {
-        preemption.map_or(Trigger::End, |switch| {
+        preemption.map_or(StopTrigger::End, |switch| {
             let position = Position {
                 process: switch.process.0,
                 step: switch.step,
@@ -134,7 +135,7 @@ fn trigger(run: &Run, may_be_any: bool) -> Trigger {
                     .iter()
                     .any(|later| (later.process, later.to) == (switch.process, switch.of) && later.step > switch.step),
             };
-            Trigger::Event(switch.of.0, position)
+            StopTrigger::Event(switch.of.0, position)
         })
     }
 }

@@ -24,7 +24,7 @@ impl From<Option<u64>> for Wanted {
 }
 
 impl Store {
-    fn showing_row<T>(
+    fn query_reproducing_run<T>(
         &self,
         label: &str,
         wanted: Wanted,
@@ -39,9 +39,9 @@ impl Store {
         Ok(self.connection.query_row(sql, values, read).optional()?)
     }
 
-    /// The execution that shows the finding with this label.
+    /// The stored run that reproduces the finding whose id (such as `F1`) is `label`.
     pub fn execution(&self, label: &str, wanted: impl Into<Wanted>) -> Result<Option<Execution>, StoreError> {
-        let found = self.showing_row(label, wanted.into(), |row| {
+        let found = self.query_reproducing_run(label, wanted.into(), |row| {
             let (plan, switches): (Vec<u8>, Vec<u8>) = (row.get(2)?, row.get(3)?);
             let number = |at: usize| row.get::<_, i64>(at).map(|number| number as u64);
             let (program, input, schedule_hash, meeting) = (number(0)?, number(1)?, number(4)?, row.get(5)?);
@@ -62,14 +62,14 @@ impl Store {
             .map_err(|why| StoreError::Execution(label.into(), why))
     }
 
-    /// The finding with this label, as stored with the run that [`Store::execution`] returns.
+    /// The finding whose id (such as `F1`) is `label`, as stored with the run that [`Store::execution`] returns.
     pub fn shown(&self, label: &str, wanted: impl Into<Wanted>) -> Result<Option<Finding>, StoreError> {
-        let body = self.showing_row(label, wanted.into(), |row| row.get::<_, String>(6))?;
+        let body = self.query_reproducing_run(label, wanted.into(), |row| row.get::<_, String>(6))?;
         Ok(body.and_then(|body| serde_json::from_slice(body.as_bytes()).ok()))
     }
 
     /// Makes the run of each of these findings its representative run, which `report`, `replay` and `bundle` then use.
-    pub fn note_reported(&self, findings: &[Finding]) -> Result<(), StoreError> {
+    pub fn mark_runs_as_reported(&self, findings: &[Finding]) -> Result<(), StoreError> {
         let sql = "UPDATE findings SET rowid = (SELECT max(rowid) + 1 FROM findings)
                    WHERE rowid = (SELECT max(rowid) FROM findings WHERE fingerprint = ?1 AND body ->> 'replay' = ?2)
                    AND rowid < (SELECT max(rowid) FROM findings WHERE fingerprint = ?1)";

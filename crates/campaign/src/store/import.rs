@@ -8,7 +8,7 @@ use std::path::Path;
 
 /// For each table, the query that reads its rows and the statement that inserts one. On a conflict, the existing row stays unless the
 /// imported one has more progress; only notes are always replaced.
-const INSERTS: [(&str, &str); 6] = [
+const TABLE_COPY_STATEMENTS: [(&str, &str); 6] = [
     (
         "SELECT fingerprint, program, input, tries, met, hits, settled, allowed FROM candidates",
         "INSERT INTO candidates VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE
@@ -54,17 +54,17 @@ impl Store {
     }
 
     /// Adds all that another store holds, within the caller's transaction. Its findings get ids of this store.
-    pub fn import(&self, other: &Store) -> Result<(), StoreError> {
+    pub fn import_store(&self, other: &Store) -> Result<(), StoreError> {
         self.connection
             .execute_batch("CREATE INDEX IF NOT EXISTS hunts_by_input ON hunts (program, input)")?;
         other.for_each_row("SELECT program, input, hash FROM libraries", |row| match row[..] {
             [Value::Integer(program), Value::Integer(input), Value::Integer(hash)] => {
-                self.set_libraries(program, input, hash)
+                self.set_libraries_hash(program, input, hash)
             }
             _ => Ok(()),
         })?;
         self.import_inputs(other)?;
-        for (select, insert) in INSERTS {
+        for (select, insert) in TABLE_COPY_STATEMENTS {
             let mut insert = self.connection.prepare(insert)?;
             other.for_each_row(select, |row| Ok(insert.execute(params_from_iter(row)).map(drop)?))?;
         }

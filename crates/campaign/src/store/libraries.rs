@@ -11,7 +11,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 use std::path::Path;
 
 /// The store migration that adds the table `libraries`.
-pub(super) fn add_table(connection: &Connection) -> rusqlite::Result<()> {
+pub(super) fn add_libraries_table(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(
         "CREATE TABLE libraries (
              program INTEGER NOT NULL, input INTEGER NOT NULL, hash INTEGER NOT NULL, PRIMARY KEY (program, input))",
@@ -20,7 +20,7 @@ pub(super) fn add_table(connection: &Connection) -> rusqlite::Result<()> {
 
 impl Store {
     /// Records the instrumented files of a run with this input. If they have changed, earlier results are set aside.
-    pub fn note_libraries(&self, input: &Input, modules: &[Module]) -> Result<(), StoreError> {
+    pub fn record_loaded_libraries(&self, input: &Input, modules: &[Module]) -> Result<(), StoreError> {
         let files = modules
             .iter()
             .filter_map(|module| hash_file(Path::new(&module.path)).ok());
@@ -32,13 +32,13 @@ impl Store {
             hash.bytes(&file.to_le_bytes());
         }
         let (program, input, hash) = (key(input.program), key(input.hash()), key(hash.number()));
-        if files.is_empty() || self.libraries(program, input)? == Some(hash) {
+        if files.is_empty() || self.stored_libraries_hash(program, input)? == Some(hash) {
             return Ok(());
         }
-        self.together(|| self.set_libraries(program, input, hash))
+        self.together(|| self.set_libraries_hash(program, input, hash))
     }
 
-    fn libraries(&self, program: i64, input: i64) -> Result<Option<i64>, StoreError> {
+    fn stored_libraries_hash(&self, program: i64, input: i64) -> Result<Option<i64>, StoreError> {
         let sql = "SELECT hash FROM libraries WHERE program = ?1 AND input = ?2";
         let known = self
             .connection
@@ -47,8 +47,8 @@ impl Store {
     }
 
     /// Records the combined hash of a program's instrumented libraries. If it has changed, the earlier results move to another program key.
-    pub(super) fn set_libraries(&self, program: i64, input: i64, hash: i64) -> Result<(), StoreError> {
-        if let Some(old) = self.libraries(program, input)?.filter(|old| *old != hash) {
+    pub(super) fn set_libraries_hash(&self, program: i64, input: i64, hash: i64) -> Result<(), StoreError> {
+        if let Some(old) = self.stored_libraries_hash(program, input)?.filter(|old| *old != hash) {
             for table in [
                 "inputs",
                 "findings",

@@ -20,13 +20,13 @@ pub(super) const OLDEST: i64 = 7;
 
 /// The store's migrations in order. Step `n` converts version `OLDEST + n` to the next.
 pub(super) const MIGRATIONS: &[Migration] = &[
-    |store, _| libraries::add_table(store),
-    test_results::add_tables,
+    |store, _| libraries::add_libraries_table(store),
+    test_results::add_test_and_note_tables,
     // Inputs may have withheld values from now on. The old ones stay whole, since it is not known what their runs asked for.
     |_, _| Ok(()),
 ];
 
-/// The first version that withholds the values of environment variables.
+/// The first version of the store's format that omits the values of environment variables which the program did not read.
 pub(super) const FIRST_WITHHOLDING: i64 = 10;
 
 /// The current version of the store's format.
@@ -53,9 +53,12 @@ pub(super) fn migrate(connection: &Connection, steps: &[Migration], directory: O
 
 /// Returns a migrated copy, in memory, of a store that was opened with [`READ_ONLY`].
 pub(super) fn migrated_copy(original: &Connection, steps: &[Migration], directory: &Path) -> Result<Connection> {
-    static COPIES: AtomicU64 = AtomicU64::new(0);
+    static IN_MEMORY_COPY_COUNT: AtomicU64 = AtomicU64::new(0);
     // Connections of one process share an in-memory database whose name starts with a slash.
-    let name = format!("file:/store-{}?vfs=memdb", COPIES.fetch_add(1, Ordering::Relaxed));
+    let name = format!(
+        "file:/store-{}?vfs=memdb",
+        IN_MEMORY_COPY_COUNT.fetch_add(1, Ordering::Relaxed)
+    );
     let copy = Connection::open(&name)?;
     original.execute("VACUUM INTO ?1", [&name])?;
     migrate(&copy, steps, Some(directory))?;

@@ -21,7 +21,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    fn keys(self) -> (i64, i64) {
+    fn program_and_input_keys(self) -> (i64, i64) {
         match self {
             Subject::Suite => (0, 0),
             Subject::Program(program) => (key(program), 0),
@@ -43,12 +43,12 @@ pub struct Notes {
     pub stats: Stats,
     /// The concurrency coverage of a hunt outside a suite, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub concurrency: Option<deadheat_report::concurrency::Concurrency>,
+    pub concurrency: Option<deadheat_report::concurrency::ConcurrencyCoverage>,
 }
 
 impl Notes {
     /// Extracts the notices and statistics to store from the report of one hunt.
-    pub fn of_hunt(report: &Report) -> Notes {
+    pub fn from_hunt_report(report: &Report) -> Notes {
         let stats = &report.stats;
         Notes {
             notices: report.notices.clone(),
@@ -67,43 +67,48 @@ impl Notes {
     }
 
     /// Creates the notes of a whole command, which have notices but no statistics.
-    pub fn of_command(notices: Vec<Notice>) -> Notes {
+    pub fn from_command_notices(notices: Vec<Notice>) -> Notes {
         Notes {
             notices,
             ..Notes::default()
         }
     }
 
-    pub(super) fn write(&self, connection: &Connection, subject: Subject) -> rusqlite::Result<()> {
-        write(connection, subject, self)
+    pub(super) fn write_to_database(&self, connection: &Connection, subject: Subject) -> rusqlite::Result<()> {
+        write_note_row(connection, subject, self)
     }
 }
 
-fn write(connection: &Connection, subject: Subject, note: &impl Serialize) -> rusqlite::Result<()> {
-    let ((program, input), body) = (subject.keys(), serde_json::to_string(note).unwrap_or_default());
+fn write_note_row(connection: &Connection, subject: Subject, note: &impl Serialize) -> rusqlite::Result<()> {
+    let ((program, input), body) = (
+        subject.program_and_input_keys(),
+        serde_json::to_string(note).unwrap_or_default(),
+    );
     let sql = "INSERT OR REPLACE INTO notes (program, input, body) VALUES (?1, ?2, ?3)";
     connection.execute(sql, params![program, input, body]).map(drop)
 }
 
 impl Store {
-    /// Replaces the notes of a subject.
+    /// Replaces the notices and statistics that are stored under the key `subject`.
     pub fn save_notes(&self, subject: Subject, notes: &Notes) -> Result<(), StoreError> {
-        self.save_note(subject, notes)
+        self.save_json_note(subject, notes)
     }
 
-    pub(crate) fn save_note(&self, subject: Subject, note: &impl Serialize) -> Result<(), StoreError> {
-        Ok(write(&self.connection, subject, note)?)
+    pub(crate) fn save_json_note(&self, subject: Subject, note: &impl Serialize) -> Result<(), StoreError> {
+        Ok(write_note_row(&self.connection, subject, note)?)
     }
 
-    /// The notes of a subject; empty if it has none that can be read.
+    /// The notices and statistics that are stored under the key `subject`; empty if there are none that can be read.
     pub fn notes(&self, subject: Subject) -> Result<Notes, StoreError> {
-        Ok(self.note(subject)?.unwrap_or_default())
+        Ok(self.load_json_note(subject)?.unwrap_or_default())
     }
 
-    pub(crate) fn note<T: DeserializeOwned>(&self, subject: Subject) -> Result<Option<T>, StoreError> {
+    pub(crate) fn load_json_note<T: DeserializeOwned>(&self, subject: Subject) -> Result<Option<T>, StoreError> {
         let sql = "SELECT CAST(body AS BLOB) FROM notes WHERE program = ?1 AND input = ?2";
         let mut statement = self.connection.prepare_cached(sql)?;
-        let body: Option<Vec<u8>> = statement.query_row(subject.keys(), |row| row.get(0)).optional()?;
+        let body: Option<Vec<u8>> = statement
+            .query_row(subject.program_and_input_keys(), |row| row.get(0))
+            .optional()?;
         Ok(body.and_then(|body| serde_json::from_slice(&body).ok()))
     }
 }

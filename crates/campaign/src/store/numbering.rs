@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 impl Store {
     /// Reassigns the `new` finding ids in report order: first to the main entry of each group with one cause, then to the other entries.
-    pub fn renumber(&self, report: &mut Report, new: &BTreeSet<i64>) -> Result<(), StoreError> {
+    pub fn renumber_new_findings(&self, report: &mut Report, new: &BTreeSet<i64>) -> Result<(), StoreError> {
         let mut groups = report.groups();
         groups.sort_by_key(|group| !group.main().is_listed_by_default());
         let mains = groups.iter().map(|group| group.main());

@@ -7,7 +7,7 @@ use std::path::Path;
 impl Store {
     /// Opens another connection to a store that this process has opened for writing. Falls back to an in-memory store if the file is
     /// unusable.
-    pub fn join(directory: &Path) -> Result<Store, StoreError> {
+    pub fn open_extra_connection(directory: &Path) -> Result<Store, StoreError> {
         let is_usable = |connection: &Connection| {
             connection.busy_timeout(BUSY_TIMEOUT).is_ok()
                 && connection.is_readonly(rusqlite::MAIN_DB) == Ok(false)
@@ -25,13 +25,13 @@ impl Store {
             _lock: None,
             warnings: Vec::new(),
         };
-        store.wait_for_disk(false);
+        store.set_synchronous_writes(false);
         Ok(store)
     }
 
     /// Sets whether each transaction waits until it is on the disk. Waiting takes longer than a small test, and holds up all other workers.
     /// A killed process loses nothing either way, but a crash of the machine can damage a store that does not wait.
-    pub(super) fn wait_for_disk(&self, waits: bool) {
+    pub(super) fn set_synchronous_writes(&self, waits: bool) {
         // If this fails, the setting stays as it is.
         let _ = self
             .connection

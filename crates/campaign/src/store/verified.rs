@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use std::sync::{Mutex, PoisonError};
 
 /// The name of the file, beside the store's database, that holds the results of `deadheat verify`.
-const FILE: &str = "verified.json";
+const VERIFIED_FINDINGS_FILE: &str = "verified.json";
 
 /// Serialises updates of the file of verified findings, since the parallel hunts of a suite share one store.
-static UPDATE: Mutex<()> = Mutex::new(());
+static VERIFIED_FILE_LOCK: Mutex<()> = Mutex::new(());
 
 /// The result of `deadheat verify` for one finding, which checks whether a new build has fixed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,10 +51,10 @@ pub struct Unfixed {
 
 impl Store {
     /// The verified findings. A damaged file counts as empty, since verifying again restores it.
-    pub fn verified(&self) -> Vec<Verified> {
+    pub fn verified_findings(&self) -> Vec<Verified> {
         let json = self
             .directory()
-            .and_then(|directory| std::fs::read(directory.join(FILE)).ok());
+            .and_then(|directory| std::fs::read(directory.join(VERIFIED_FINDINGS_FILE)).ok());
         let mut all: Vec<Verified> = json
             .and_then(|json| serde_json::from_slice(&json).ok())
             .unwrap_or_default();
@@ -62,30 +62,30 @@ impl Store {
         all
     }
 
-    fn write_verified(&self, all: &[Verified]) -> std::io::Result<()> {
+    fn write_verified_findings(&self, all: &[Verified]) -> std::io::Result<()> {
         let Some(directory) = self.directory() else {
             return Ok(());
         };
-        let draft = directory.join(FILE).with_extension("new");
+        let draft = directory.join(VERIFIED_FINDINGS_FILE).with_extension("new");
         std::fs::write(&draft, serde_json::to_vec(all)?)?;
-        std::fs::rename(draft, directory.join(FILE))
+        std::fs::rename(draft, directory.join(VERIFIED_FINDINGS_FILE))
     }
 
     /// Stores the result of a verification, replacing earlier ones for the same bug.
-    pub fn save_verified(&self, verified: &Verified) -> std::io::Result<()> {
-        let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut all = self.verified();
+    pub fn save_verification_result(&self, verified: &Verified) -> std::io::Result<()> {
+        let _exclusive = VERIFIED_FILE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.verified_findings();
         let is_replaced = |old: &Verified| verified.entries.iter().any(|entry| entry.id == old.entries[0].id);
         all.retain(|old| !is_replaced(old));
         all.push(verified.clone());
-        self.write_verified(&all)
+        self.write_verified_findings(&all)
     }
 
     /// Returns the notices about verified fixes for a hunt with this input and these findings. A fix is reported by every hunt in the
     /// verified build, or else once; it is forgotten if the bug is back.
-    pub fn report_fixed(&self, input: &Input, findings: &[Finding]) -> Vec<Notice> {
-        let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut all, mut notices, mut has_changed) = (self.verified(), Vec::new(), false);
+    pub fn take_fixed_bug_notices(&self, input: &Input, findings: &[Finding]) -> Vec<Notice> {
+        let _exclusive = VERIFIED_FILE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut all, mut notices, mut has_changed) = (self.verified_findings(), Vec::new(), false);
         for verified in &mut all {
             let (program, hash) = verified.input;
             let is_due = program == input.program || !verified.is_reported;
@@ -108,13 +108,13 @@ impl Store {
         }
         if has_changed {
             // If it cannot be written, the next hunt only repeats the notice.
-            let _ = self.write_verified(&all);
+            let _ = self.write_verified_findings(&all);
         }
         notices
     }
 
     /// Forgets how far the candidates of an input were tried, and the findings with these fingerprints.
-    pub fn forget(&self, input: &Input, fingerprints: &[&str]) -> Result<(), StoreError> {
+    pub fn delete_candidates_and_findings(&self, input: &Input, fingerprints: &[&str]) -> Result<(), StoreError> {
         let (program, input) = (key(input.program), key(input.hash()));
         self.together(|| {
             let sql = "DELETE FROM candidates WHERE program = ?1 AND input = ?2";

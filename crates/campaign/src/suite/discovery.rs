@@ -17,16 +17,16 @@ mod scripts;
 mod utest;
 mod wildcard;
 
-pub use super::test_framework::Framework;
-pub use framework::Executed;
-pub use scripts::{Scripts, TestCommand};
+pub use super::test_framework::TestFramework;
+pub use framework::TestCaseExecutionStatus;
+pub use scripts::{ScriptTestSettings, TestCommand};
 
 use crate::program::input::hash_file;
-use crate::suite::test_case::{Test, file_name};
+use crate::suite::test_case::{SuiteTest, executable_file_name};
 use deadheat_confirm::{End, Program, ProgramError, program};
 use deadheat_report::Notice;
-use deadheat_report::test_result::Reason;
-use framework::Cases;
+use deadheat_report::test_result::TestStatusReason;
+use framework::CaseListing;
 use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
@@ -38,7 +38,7 @@ pub const TEST_NAME: &str = "DEADHEAT_TEST_NAME";
 /// Why the tests of a build directory cannot be listed.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot list the tests of {}: {why}", directory.display())]
-pub struct DiscoveryError {
+pub struct TestDiscoveryError {
     directory: PathBuf,
     why: String,
 }
@@ -54,9 +54,9 @@ pub enum BuildSystem {
 
 impl BuildSystem {
     /// The build system that configured a directory.
-    pub fn of(directory: &Path) -> Option<BuildSystem> {
+    pub fn detect_in_directory(directory: &Path) -> Option<BuildSystem> {
         let has = |name: &str| directory.join(name).is_file();
-        if has(meson::TESTS) {
+        if has(meson::TEST_LIST_PATH) {
             Some(BuildSystem::Meson)
         } else {
             (has("CTestTestfile.cmake") || has("CMakeCache.txt")).then_some(BuildSystem::CMake)
@@ -64,46 +64,46 @@ impl BuildSystem {
     }
 
     /// The tests of a build directory as the build system lists them, before they are split into cases.
-    pub fn tests(
+    pub fn list_test_commands(
         self,
         directory: &Path,
         configuration: Option<&str>,
         notices: &mut Vec<Notice>,
-    ) -> Result<Vec<Test>, DiscoveryError> {
+    ) -> Result<Vec<SuiteTest>, TestDiscoveryError> {
         let commands = match self {
-            BuildSystem::CMake => ctest::commands(directory, configuration),
-            BuildSystem::Meson => meson::commands(directory, notices),
+            BuildSystem::CMake => ctest::list_test_commands(directory, configuration),
+            BuildSystem::Meson => meson::list_test_commands(directory, notices),
         };
         let directory = directory.into();
-        let mut commands = commands.map_err(|why| DiscoveryError { directory, why })?;
+        let mut commands = commands.map_err(|why| TestDiscoveryError { directory, why })?;
         commands
             .iter_mut()
             .filter(|command| command.obstacle.is_none())
-            .for_each(resolve);
+            .for_each(resolve_executable);
         Ok(commands)
     }
 
     /// The source directory that a build directory was configured from.
-    pub fn sources(self, directory: &Path) -> Option<PathBuf> {
+    pub fn source_directory(self, directory: &Path) -> Option<PathBuf> {
         match self {
-            BuildSystem::CMake => ctest::sources(directory),
-            BuildSystem::Meson => meson::sources(directory),
+            BuildSystem::CMake => ctest::source_directory(directory),
+            BuildSystem::Meson => meson::source_directory(directory),
         }
     }
 }
 
-/// The tests of a suite.
+/// The tests that were found in build directories and executables, with notices about the discovery.
 #[derive(Debug, Default)]
-pub struct Discovered {
+pub struct DiscoveredTests {
     /// The discovered tests, with unique names.
-    pub tests: Vec<Test>,
+    pub tests: Vec<SuiteTest>,
     /// Notices about anything that limited the discovery of tests.
     pub notices: Vec<Notice>,
 }
 
 /// Where a test command comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Origin {
+enum TestCommandOrigin {
     BuildSystem,
     Cargo,
     User,
@@ -113,121 +113,137 @@ enum Origin {
 
 /// Collects the tests of several build directories and executables.
 #[derive(Debug, Default)]
-pub struct Discovery {
-    found: Discovered,
+pub struct TestDiscovery {
+    found: DiscoveredTests,
     /// The test framework of each executable, or why it cannot be tested. Cached so that each executable is read once.
-    executables: HashMap<PathBuf, Result<Option<Framework>, Reason>>,
+    executables: HashMap<PathBuf, Result<Option<TestFramework>, TestStatusReason>>,
 }
 
-impl Discovery {
+impl TestDiscovery {
     /// Adds the tests of a build directory. `configuration` chooses one of a multi-configuration CMake build.
-    pub fn add_directory(
+    pub fn add_build_directory(
         &mut self,
         system: BuildSystem,
         directory: &Path,
         configuration: Option<&str>,
-    ) -> Result<(), DiscoveryError> {
-        for mut command in system.tests(directory, configuration, &mut self.found.notices)? {
-            command.note_listing(directory, configuration);
-            self.add(command, Origin::BuildSystem);
+    ) -> Result<(), TestDiscoveryError> {
+        for mut command in system.list_test_commands(directory, configuration, &mut self.found.notices)? {
+            command.record_build_system_entry(directory, configuration);
+            self.split_and_add_command(command, TestCommandOrigin::BuildSystem);
         }
         Ok(())
     }
 
     /// Adds the tests of an executable.
     pub fn add_executable(&mut self, program: Program) {
-        self.add(Test::new(file_name(&program), program), Origin::User);
+        self.split_and_add_command(
+            SuiteTest::new(executable_file_name(&program), program),
+            TestCommandOrigin::User,
+        );
     }
 
     /// Adds the tests of an executable that cargo built for this target.
     pub fn add_cargo_target(&mut self, target: String, program: Program) {
-        let mut command = Test::new(&target, program);
+        let mut command = SuiteTest::new(&target, program);
         command.group = target;
-        self.add(command, Origin::Cargo);
+        self.split_and_add_command(command, TestCommandOrigin::Cargo);
     }
 
-    /// Adds a test that needs no splitting.
-    pub fn add_test(&mut self, test: Test) {
+    /// Adds a test as it is, without splitting it into its framework's test cases.
+    pub fn add_test(&mut self, test: SuiteTest) {
         self.found.tests.push(test);
     }
 
     /// Adds a command that has already run natively as a failed test, if its `end` and `output` count as a failure.
-    pub fn add_if_failed(&mut self, mut test: Test, end: End, output: String) {
-        if let Some(reason) = super::native::failure(&test, end, &output, "") {
-            test.recorded = Some(super::recording::Recorded::ScriptFailed(reason, output));
+    pub fn add_test_if_native_run_failed(&mut self, mut test: SuiteTest, end: End, output: String) {
+        if let Some(reason) = super::native::failure_reason(&test, end, &output, "") {
+            test.recorded = Some(super::recording::RecordedTestRun::ScriptFailed(reason, output));
             self.add_test(test);
         }
     }
 
     /// Adds a notice about how the tests were found.
-    pub fn note(&mut self, notice: Notice) {
+    pub fn add_notice(&mut self, notice: Notice) {
         self.found.notices.push(notice);
     }
 
     /// Returns the discovered tests, after giving each a unique name and a distinct input key in the store.
-    pub fn finish(mut self) -> Discovered {
+    pub fn finish(mut self) -> DiscoveredTests {
         make_names_unique(&mut self.found.tests);
-        make_inputs_unique(&mut self.found.tests);
+        make_store_keys_unique(&mut self.found.tests);
         for test in &mut self.found.tests {
-            test.expected.attach(&mut test.program.environment);
+            test.pass_rules
+                .store_rules_in_environment(&mut test.program.environment);
         }
         self.found
     }
 
-    fn add(&mut self, mut command: Test, origin: Origin) {
+    fn split_and_add_command(&mut self, mut command: SuiteTest, origin: TestCommandOrigin) {
         let mut framework = None;
         if command.obstacle.is_none() {
             let known = self.executables.entry(command.program.file.clone());
-            match known.or_insert_with(|| examine(&command.program)) {
-                Ok(found) => framework = found.or((origin == Origin::Cargo).then_some(Framework::CustomRustHarness)),
+            match known.or_insert_with(|| check_and_detect_framework(&command.program)) {
+                Ok(found) => {
+                    framework =
+                        found.or((origin == TestCommandOrigin::Cargo).then_some(TestFramework::CustomRustHarness))
+                }
                 Err(reason) => command.obstacle = Some(reason.clone()),
             }
         }
         command.framework = framework;
-        if origin == Origin::BuildSystem && matches!(command.obstacle, Some(Reason::NotInstrumented(_))) {
+        if origin == TestCommandOrigin::BuildSystem
+            && matches!(command.obstacle, Some(TestStatusReason::NotInstrumented(_)))
+        {
             command.script = Some(command.name.clone());
-        } else if origin == Origin::Recording && framework.is_some() && is_query(&command.program.args) {
+        } else if origin == TestCommandOrigin::Recording
+            && framework.is_some()
+            && asks_for_list_or_help(&command.program.args)
+        {
             return;
         }
-        let may_split = !command.relations.has_effect() && !command.expected.is_of_whole_command();
+        let may_split =
+            !command.relations.is_needed_for_side_effects() && !command.pass_rules.applies_to_whole_command();
         let Some(framework) = framework.filter(|_| may_split) else {
             return self.found.tests.push(command);
         };
-        let shard = shard_of(&command.program).filter(|_| origin == Origin::Recording);
-        framework.prepare(&mut command);
-        let mut cases = framework.cases(&command.program);
-        if let (Cases::Several(cases), Some((index, count))) = (&mut cases, shard) {
+        let shard = shard_from_environment(&command.program).filter(|_| origin == TestCommandOrigin::Recording);
+        framework.remove_sharding_variables(&mut command);
+        let mut cases = framework.list_test_cases(&command.program);
+        if let (CaseListing::Several(cases), Some((index, count))) = (&mut cases, shard) {
             let had_cases = !cases.is_empty();
             // GoogleTest deals the cases that it runs out in turn. For another framework the shards still cover each case once.
             let mut positions = 0..;
             cases.retain(|case| (!case.is_disabled).then(|| positions.next()).flatten().unwrap_or(0) % count == index);
             if had_cases && cases.is_empty() {
-                command.obstacle = Some(Reason::OtherShards);
+                command.obstacle = Some(TestStatusReason::OtherShards);
             }
         }
         match cases {
             // A cargo target without tests is usual, but a test of a build system must not vanish.
-            Cases::Several(cases) if cases.is_empty() && matches!(origin, Origin::BuildSystem | Origin::Recording) => {
-                framework.expect_one_case(&mut command);
+            CaseListing::Several(cases)
+                if cases.is_empty()
+                    && matches!(origin, TestCommandOrigin::BuildSystem | TestCommandOrigin::Recording) =>
+            {
+                framework.adjust_for_single_case(&mut command);
                 self.found.tests.push(command);
             }
-            Cases::Several(cases) => self.found.tests.extend(cases.into_iter().map(|case| {
+            CaseListing::Several(cases) => self.found.tests.extend(cases.into_iter().map(|case| {
                 let mut test = command.clone();
-                framework.expect_one_case(&mut test);
+                framework.adjust_for_single_case(&mut test);
                 test.group = std::mem::replace(&mut test.name, case.name);
                 test.program.args = case.arguments;
                 for (name, value) in &case.variables {
-                    set_variable(&mut test.program, name, value);
+                    set_env_variable(&mut test.program, name, value);
                 }
-                test.obstacle = case.is_disabled.then_some(Reason::Disabled);
+                test.obstacle = case.is_disabled.then_some(TestStatusReason::Disabled);
                 test
             })),
-            Cases::One => {
-                framework.expect_one_case(&mut command);
+            CaseListing::One => {
+                framework.adjust_for_single_case(&mut command);
                 self.found.tests.push(command);
             }
-            Cases::Unknown => {
-                if framework == Framework::CustomRustHarness {
+            CaseListing::Unknown => {
+                if framework == TestFramework::CustomRustHarness {
                     command.framework = None;
                 } else {
                     self.found.notices.push(Notice::TestsNotListed(command.name.clone()));
@@ -239,7 +255,7 @@ impl Discovery {
 }
 
 /// The index of the shard that a harness has given to a command, and the number of shards.
-fn shard_of(program: &Program) -> Option<(usize, usize)> {
+fn shard_from_environment(program: &Program) -> Option<(usize, usize)> {
     let number = |name: String| {
         program
             .environment
@@ -258,7 +274,7 @@ fn shard_of(program: &Program) -> Option<(usize, usize)> {
 }
 
 /// Whether these arguments make a test framework list its tests or print its help.
-fn is_query(arguments: &[OsString]) -> bool {
+fn asks_for_list_or_help(arguments: &[OsString]) -> bool {
     let mut words = arguments.iter().filter_map(|word| word.to_str());
     words.any(|word| {
         ["--list", "--gtest_list_tests", "--help"].contains(&word)
@@ -268,18 +284,18 @@ fn is_query(arguments: &[OsString]) -> bool {
 }
 
 /// The test framework of an executable, or the reason why it cannot be tested, such as missing instrumentation.
-fn examine(program: &Program) -> Result<Option<Framework>, Reason> {
+fn check_and_detect_framework(program: &Program) -> Result<Option<TestFramework>, TestStatusReason> {
     match program::check(&program.file) {
-        Ok(_) => Ok(Framework::of(&program.file)),
+        Ok(_) => Ok(TestFramework::detect_in_executable(&program.file)),
         Err(ProgramError::Script(_) | ProgramError::Foreign(_) | ProgramError::NotBuilt(..)) => {
-            Err(Reason::NotInstrumented(file_name(program)))
+            Err(TestStatusReason::NotInstrumented(executable_file_name(program)))
         }
-        Err(error) => Err(Reason::Text(error.to_string())),
+        Err(error) => Err(TestStatusReason::Text(error.to_string())),
     }
 }
 
 /// Turns a build system's command line into a program with this process's environment. The executable's path is not resolved yet.
-fn command(words: &[String], directory: PathBuf) -> Program {
+fn program_from_command_line(words: &[String], directory: PathBuf) -> Program {
     let name = OsString::from(words.first().map_or("", String::as_str));
     Program {
         file: name.clone().into(),
@@ -292,15 +308,15 @@ fn command(words: &[String], directory: PathBuf) -> Program {
     }
 }
 
-fn set_variable(program: &mut Program, name: &str, value: &str) {
+fn set_env_variable(program: &mut Program, name: &str, value: &str) {
     program.environment.retain(|(known, _)| known != name);
     program.environment.push((name.into(), value.into()));
 }
 
 /// Finds a command's executable, looking through `env` and `cmake -E env`.
-fn resolve(test: &mut Test) {
+fn resolve_executable(test: &mut SuiteTest) {
     let program = &mut test.program;
-    let skipped = match file_name(program).as_str() {
+    let skipped = match executable_file_name(program).as_str() {
         "env" => Some(0),
         "cmake" if program.args.starts_with(&["-E".into(), "env".into()]) => Some(2),
         _ => None,
@@ -315,7 +331,7 @@ fn resolve(test: &mut Test) {
         if let Some((name, arguments)) = rest.split_first().filter(|(name, _)| !is_option(name)) {
             settings
                 .iter()
-                .for_each(|(name, value)| set_variable(program, name, value));
+                .for_each(|(name, value)| set_env_variable(program, name, value));
             (program.name, program.args) = (name.clone(), arguments.to_vec());
         }
     }
@@ -325,13 +341,13 @@ fn resolve(test: &mut Test) {
     };
     match Program::find(&name, Vec::new()) {
         Ok(found) => program.file = found.file,
-        Err(_) => test.obstacle = Some(Reason::NotBuilt),
+        Err(_) => test.obstacle = Some(TestStatusReason::NotBuilt),
     }
-    test.group = file_name(program);
+    test.group = executable_file_name(program);
 }
 
-/// Prefixes a name that several tests have with the group, and then numbers those that are still equal.
-fn make_names_unique(tests: &mut [Test]) {
+/// Makes test names unique: a name that several tests have is prefixed with the test's group, and names that are still equal are numbered.
+fn make_names_unique(tests: &mut [SuiteTest]) {
     let mut counts: HashMap<String, usize> = HashMap::new();
     for test in tests.iter() {
         *counts.entry(test.name.clone()).or_default() += 1;
@@ -351,9 +367,9 @@ fn make_names_unique(tests: &mut [Test]) {
 
 /// The store identifies an input by the executable's contents and its arguments. Tests that share both, and differ in
 /// environment, directory or file name, would share stored results, so each gets a variable that names it.
-fn make_inputs_unique(tests: &mut [Test]) {
-    let copies = copies(tests.iter().map(|test| test.program.file.clone()).collect());
-    let key = |test: &Test| {
+fn make_store_keys_unique(tests: &mut [SuiteTest]) {
+    let copies = map_copies_to_originals(tests.iter().map(|test| test.program.file.clone()).collect());
+    let key = |test: &SuiteTest| {
         let file = copies.get(&test.program.file).unwrap_or(&test.program.file);
         (file.clone(), test.program.args.clone())
     };
@@ -362,14 +378,14 @@ fn make_inputs_unique(tests: &mut [Test]) {
         *counts.entry(key(test)).or_default() += 1;
     }
     for test in tests.iter_mut().filter(|test| counts[&key(test)] > 1) {
-        set_variable(&mut test.program, TEST_NAME, &test.name);
+        set_env_variable(&mut test.program, TEST_NAME, &test.name);
         let variable = (TEST_NAME.into(), Some(test.name.clone().into_bytes()));
         test.program.chosen.variables.push(variable);
     }
 }
 
 /// For each file that may have a copy, the first file with the same contents. Only files of equal size are read.
-fn copies(files: BTreeSet<PathBuf>) -> HashMap<PathBuf, PathBuf> {
+fn map_copies_to_originals(files: BTreeSet<PathBuf>) -> HashMap<PathBuf, PathBuf> {
     let mut by_size: HashMap<u64, Vec<PathBuf>> = HashMap::new();
     for file in files {
         let size = file.metadata().map_or(0, |file| file.len());
@@ -388,29 +404,29 @@ fn copies(files: BTreeSet<PathBuf>) -> HashMap<PathBuf, PathBuf> {
 mod tests {
     use super::*;
 
-    fn test(name: &str, line: &str) -> Test {
+    fn test(name: &str, line: &str) -> SuiteTest {
         let words: Vec<String> = line.split(' ').map(String::from).collect();
-        let mut test = Test::new(name, command(&words, "/".into()));
-        resolve(&mut test);
+        let mut test = SuiteTest::new(name, program_from_command_line(&words, "/".into()));
+        resolve_executable(&mut test);
         test
     }
 
     #[test]
     fn env_wrappers_are_looked_through() {
         for line in ["/usr/bin/env A=1 bin/true x=y", "cmake -E env A=1 -- true x=y"] {
-            let Test { program, group, .. } = test("t", line);
+            let SuiteTest { program, group, .. } = test("t", line);
             assert_eq!((&*group, &program.args[..]), ("true", &["x=y".into()][..]), "{line}");
             assert!(program.environment.contains(&("A".into(), "1".into())));
         }
         assert_eq!(test("t", "env -i true").group, "env");
-        assert_eq!(test("t", "./absent").obstacle, Some(Reason::NotBuilt));
+        assert_eq!(test("t", "./absent").obstacle, Some(TestStatusReason::NotBuilt));
     }
 
     #[test]
     fn equal_names_and_commands_are_told_apart() {
         let mut tests = [("a", "true"), ("a", "false"), ("a", "true"), ("b", "true x")].map(|(n, line)| test(n, line));
         make_names_unique(&mut tests);
-        make_inputs_unique(&mut tests);
+        make_store_keys_unique(&mut tests);
         let names = tests.each_ref().map(|test| test.name.as_str());
         assert_eq!(names, ["true::a", "false::a", "true::a #2", "b"]);
         assert_ne!(tests[0].program.chosen, tests[2].program.chosen);

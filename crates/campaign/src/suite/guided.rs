@@ -1,4 +1,5 @@
-//! Detection and hunting over many inputs: under the chosen inputs only, and in their chosen functions only.
+//! Searches a program for bugs with many inputs: only with a selected subset of them, and with race detection only in the functions
+//! selected for each.
 //!
 //! The cheapest input comes first, and a candidate belongs to the first input that predicts it. So a candidate that several inputs reach
 //! gets its own directed runs with the cheapest, and shared runs with the others. A finding names its input, and the other inputs that
@@ -7,7 +8,7 @@
 use crate::budget::Budget;
 use crate::options::{HuntError, Options};
 use crate::program::explored_input::told;
-use crate::source::{Item, Source, Summary, Task};
+use crate::source::{HuntRequest, HuntRequestOrFindings, InputSource, InputSourceSummary};
 use crate::store::Store;
 use crate::suite::inputs::List;
 use crate::suite::left_out::{self, LeftOut, Reading};
@@ -21,9 +22,9 @@ use deadheat_report::{Finding, Notice, Stop, Verdict};
 use std::collections::BTreeMap;
 
 /// The part of the budget, in tenths, that measuring the inputs may take.
-const MEASURING: u32 = 3;
+const INPUT_MEASURING_BUDGET_TENTHS: u32 = 3;
 
-/// How inputs are measured.
+/// Options for measuring which functions run concurrently under each input, which decides the inputs that are selected.
 #[derive(Clone, Debug)]
 pub struct Measuring {
     /// How to read the program's bitcode to find functions that need no measuring. If None, every function is measured.
@@ -32,7 +33,7 @@ pub struct Measuring {
     pub granularity: Granularity,
 }
 
-/// Measures the inputs and chooses among them.
+/// Runs the program with each input to measure which functions run concurrently, and selects the inputs that cover those.
 pub fn select(
     program: &Program,
     list: List,
@@ -52,7 +53,7 @@ pub fn select(
                 ..reading.clone()
             },
         );
-        let decided = budget.run(move || left_out::decide(&file, &reading))?;
+        let decided = budget.run_until_deadline(move || left_out::decide(&file, &reading))?;
         left_out = decided.unwrap_or_else(LeftOut::undecided);
     }
     let inputs = measure(list.programs, program, options, budget, &store, left_out)?;
@@ -65,7 +66,7 @@ pub fn select(
 
 /// The indices of the inputs to test, cheapest first, each with the functions to check. None means all functions, for an input whose
 /// measurement is in doubt.
-fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>>)> {
+fn inputs_cheapest_first(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>>)> {
     let mut all: BTreeMap<_, _> = chosen.into_iter().map(|c| (c.input, Some(c.functions))).collect();
     let in_doubt = (0..inputs.inputs.len()).filter(|input| inputs.inputs[*input].is_in_doubt());
     all.extend(in_doubt.map(|input| (input, None)));
@@ -75,12 +76,12 @@ fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>
 }
 
 /// Inputs that the selection left out can be added back, after a bug in the order of calls, only if at most this many inputs remain.
-const MAX_ADDED_INPUTS: usize = 16;
+const MAX_DESELECTED_INPUTS_TO_ADD_BACK: usize = 16;
 
 /// The inputs of a list, a directory, a store or a test suite, as a source for a session.
 #[derive(Debug)]
 pub struct Suite {
-    given: Program,
+    original_program: Program,
     inputs: Inputs,
     chosen: Vec<(usize, Option<Vec<u32>>)>,
     /// How many of the chosen inputs were yielded.
@@ -102,7 +103,13 @@ impl Suite {
         budget: &Budget,
     ) -> Result<Suite, HuntError> {
         let (inputs, chosen, selection) = match measuring {
-            Some(measuring) => select(given, list, options, measuring, &budget.first_part(MEASURING, 10))?,
+            Some(measuring) => select(
+                given,
+                list,
+                options,
+                measuring,
+                &budget.first_part(INPUT_MEASURING_BUDGET_TENTHS, 10),
+            )?,
             None => {
                 let report = SelectionReport {
                     notices: list.notices,
@@ -111,7 +118,7 @@ impl Suite {
                 (Inputs::unmeasured(list.programs, options)?, Vec::new(), report)
             }
         };
-        let mut chosen = in_order(&inputs, chosen);
+        let mut chosen = inputs_cheapest_first(&inputs, chosen);
         if chosen.is_empty() && !inputs.inputs.is_empty() && !options.warnings.is_empty() {
             // Static warnings are tried even if no input ran two functions at the same time.
             chosen.push((0, None));
@@ -134,7 +141,7 @@ impl Suite {
         }
         notices.extend(selection.notices.into_iter().map(Notice::Text));
         Ok(Suite {
-            given: given.clone(),
+            original_program: given.clone(),
             inputs,
             chosen,
             yielded: 0,
@@ -144,38 +151,38 @@ impl Suite {
         })
     }
 
-    fn left(&self) -> u32 {
+    fn remaining_input_count(&self) -> u32 {
         (self.chosen.len() - self.yielded) as u32
     }
 }
 
-impl Source for Suite {
-    fn next(&mut self) -> Result<Option<Item>, HuntError> {
+impl InputSource for Suite {
+    fn next_item(&mut self) -> Result<Option<HuntRequestOrFindings>, HuntError> {
         let Some((input, functions)) = self.chosen.get(self.yielded) else {
             return Ok(None);
         };
         let input = &self.inputs.inputs[*input];
-        let task = Task {
-            input: Some(told(input.input.id(), &self.given, &input.program)),
-            shares: self.left(),
+        let task = HuntRequest {
+            input: Some(told(input.input.id(), &self.original_program, &input.program)),
+            budget_divisor: self.remaining_input_count(),
             functions: functions
                 .as_ref()
                 .map(|chosen| self.inputs.watched(input, chosen).into()),
             shares_work: self.is_selected,
             searches_in_full: self.searches_in_full,
-            ..Task::new(input.program.clone())
+            ..HuntRequest::new(input.program.clone())
         };
         self.yielded += 1;
-        Ok(Some(Item::Hunt(Box::new(task))))
+        Ok(Some(HuntRequestOrFindings::Hunt(Box::new(task))))
     }
 
     /// The selection covers memory accesses, so it cannot tell apart inputs whose bugs are in the order of their calls.
     /// Once such a bug has shown and few inputs remain, each of them gets a full hunt.
-    fn hunted(&mut self, findings: &[Finding]) {
+    fn on_hunt_finished(&mut self, findings: &[Finding]) {
         let is_of_calls = |finding: &Finding| finding.verdict == Verdict::Harmful && finding.accesses.is_empty();
         let left_out =
             (0..self.inputs.inputs.len()).filter(|input| self.chosen.iter().all(|(chosen, _)| chosen != input));
-        let is_few = self.inputs.inputs.len().saturating_sub(self.yielded) <= MAX_ADDED_INPUTS;
+        let is_few = self.inputs.inputs.len().saturating_sub(self.yielded) <= MAX_DESELECTED_INPUTS_TO_ADD_BACK;
         if is_few && findings.iter().any(is_of_calls) {
             let added: Vec<_> = left_out.map(|input| (input, None)).collect();
             let skipped = Notice::from(InputsNotice::OthersSkipped);
@@ -187,17 +194,17 @@ impl Source for Suite {
         }
     }
 
-    fn finish(&mut self) -> Result<Summary, HuntError> {
-        Ok(Summary {
-            known: self.inputs.inputs.len() as u32,
-            left: self.left(),
+    fn finish(&mut self) -> Result<InputSourceSummary, HuntError> {
+        Ok(InputSourceSummary {
+            known_inputs: self.inputs.inputs.len() as u32,
+            inputs_left: self.remaining_input_count(),
             runs: self.inputs.runs,
             notices: std::mem::take(&mut self.notices),
-            ..Summary::default()
+            ..InputSourceSummary::default()
         })
     }
 
-    fn stopped(&self, left: u32, interrupted: bool) -> Stop {
+    fn stop_reason(&self, left: u32, interrupted: bool) -> Stop {
         let all = self.chosen.len() as u32;
         if interrupted {
             Stop::Interrupted

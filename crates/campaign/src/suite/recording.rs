@@ -11,18 +11,18 @@ mod snapshot;
 mod uninstrumented;
 mod watchdog;
 
-pub use snapshot::Snapshot;
-pub(super) use uninstrumented::is_of_project;
+pub use snapshot::InputSnapshot;
+pub(super) use uninstrumented::belongs_to_project;
 
 use crate::suite::native;
-use crate::suite::test_case::Test;
+use crate::suite::test_case::SuiteTest;
 use deadheat_confirm::run::tied;
 use deadheat_confirm::{End, Harness, Program};
-use deadheat_report::test_result::Reason;
+use deadheat_report::test_result::TestStatusReason;
 use deadheat_wire::channel;
-use deadheat_wire::invocation::{self as layout, Mark};
+use deadheat_wire::invocation::{self as layout, RecordingDirHandleInRlimit};
 use deadheat_wire::plan::{Mode, Plan, Policy};
-use invocation::Invocation;
+use invocation::RecordedInvocation;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -31,39 +31,39 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
-use watchdog::Watchdog;
+use watchdog::HungProgramWatchdog;
 
 /// The time slice, in scheduling points, of a thread that runs with detection under the real test command. Its peers wait in real time.
-const OBSERVED_QUANTUM: u32 = 10_000;
+const OBSERVED_RUN_TIME_SLICE: u32 = 10_000;
 
 /// The temporary directory in which the programs of one test command record how they were started. It is removed with the last test that
 /// needs it.
 #[derive(Debug)]
-pub struct Recording {
+pub struct CommandRecording {
     directory: tempfile::TempDir,
     /// An open descriptor of the directory, through which a program whose environment was cleared finds it.
     descriptor: File,
     _janitor: tied::Janitor,
 }
 
-/// What the real run of a command has left for one test.
+/// What was recorded for one test while the user's test command ran natively, which decides how that test can be checked.
 #[derive(Clone, Debug)]
-pub enum Recorded {
+pub enum RecordedTestRun {
     /// The program can be run again, with the standard input and the files in this snapshot.
-    Repeatable(Arc<Snapshot>),
+    Repeatable(Arc<InputSnapshot>),
     /// The program ran with race detection during the real run of the command, which left these records.
-    Observed(Arc<Recording>, Vec<ObservedRun>),
+    Observed(Arc<CommandRecording>, Vec<RaceCheckedProcess>),
     /// The program had one thread, and only started other programs or talked to them.
     SingleThreaded,
     /// The test is a script of a build system, which failed with this output.
-    ScriptFailed(Reason, String),
+    ScriptFailed(TestStatusReason, String),
     /// The test is the user's command, which failed.
-    CommandFailed(Reason),
+    CommandFailed(TestStatusReason),
 }
 
 /// One process that ran with race detection during the real run of a test command.
 #[derive(Clone, Debug)]
-pub struct ObservedRun {
+pub struct RaceCheckedProcess {
     /// The file with the records that the process wrote.
     pub record: PathBuf,
     /// The path of the process's executable at the time of the run.
@@ -72,7 +72,7 @@ pub struct ObservedRun {
 
 /// The circumstances and the outcome of a test command's real run, which are needed to turn the programs that it started into tests.
 #[derive(Clone, Copy, Debug)]
-pub struct Context<'a> {
+pub struct TestCommandContext<'a> {
     /// The command's working directory.
     pub directory: &'a Path,
     /// The directories of the project, apart from the command's working directory.
@@ -89,34 +89,36 @@ pub struct Context<'a> {
     pub rules: Option<&'a Harness>,
 }
 
-impl Recorded {
-    /// Whether a file has changed since the real run began.
-    pub fn has_changed(&self, file: &Path) -> bool {
-        matches!(self, Recorded::Repeatable(snapshot) if snapshot.has_changed(file))
+impl RecordedTestRun {
+    /// Whether a file has changed since the recorded run under the user's test command began.
+    pub fn has_file_changed(&self, file: &Path) -> bool {
+        matches!(self, RecordedTestRun::Repeatable(snapshot) if snapshot.has_file_changed(file))
     }
 }
 
-/// Lets the command's programs find the recording by this process's descriptor of its directory.
-fn mark<'c>(command: &'c mut Command, directory: &File) -> &'c mut Command {
-    let mark = Mark {
+/// Marks `command` with this process's id and its descriptor of the recording `directory`, by which the command's programs find where to
+/// record how they were started.
+fn pass_recording_fd_via_rlimit<'c>(command: &'c mut Command, directory: &File) -> &'c mut Command {
+    let mark = RecordingDirHandleInRlimit {
         tool: std::process::id(),
         descriptor: directory.as_raw_fd() as u32,
         invocation: 0,
     };
-    tied::mark(command, mark.encode())
+    tied::set_soft_rlimit_locks(command, mark.to_rlimit_value())
 }
 
-/// Passes the recording that this process runs under on to a command, if there is one. A process that has restricted itself
-/// must do so, because its children cannot look at the tool's descriptors. The returned file must outlive the command.
-pub fn pass_on(command: &mut Command) -> Option<File> {
-    let directory = File::open(std::env::var_os(layout::VARIABLE)?).ok()?;
-    mark(command, &directory);
+/// If this process runs under a recorded test command, makes the programs of `command` record their starts in the same directory. A process
+/// that has restricted itself must do so, because its children cannot look at the tool's descriptors. The returned file must outlive the
+/// command.
+pub fn pass_recording_to_command(command: &mut Command) -> Option<File> {
+    let directory = File::open(std::env::var_os(layout::RECORDING_DIR_ENV_VAR)?).ok()?;
+    pass_recording_fd_via_rlimit(command, &directory);
     Some(directory)
 }
 
-impl Recording {
+impl CommandRecording {
     /// Creates the temporary directory in which programs record how they were started.
-    pub fn new() -> io::Result<Arc<Recording>> {
+    pub fn new() -> io::Result<Arc<CommandRecording>> {
         let directory = tempfile::Builder::new().prefix("deadheat-command-").tempdir()?;
         let path = |name: &str| directory.path().join(name);
         let mode = Mode::Statements {
@@ -124,15 +126,15 @@ impl Recording {
             lock_words: Vec::new(),
         };
         let mut plan = Plan::new(mode, Policy::Fifo);
-        (plan.quantum, plan.record_schedule) = (OBSERVED_QUANTUM, false);
+        (plan.quantum, plan.record_schedule) = (OBSERVED_RUN_TIME_SLICE, false);
         plan.extension.second.is_observed = true;
-        fs::create_dir(path(layout::COPIES))?;
-        fs::create_dir(path(layout::INVOCATIONS))?;
-        fs::write(path(layout::HEADER), channel::MAGIC)?;
-        fs::write(path(layout::PLAN), plan.encode())?;
+        fs::create_dir(path(layout::FILE_COPIES_DIR_NAME))?;
+        fs::create_dir(path(layout::INVOCATIONS_DIR_NAME))?;
+        fs::write(path(layout::RECORD_HEADER_FILE_NAME), channel::MAGIC)?;
+        fs::write(path(layout::PLAN_FILE_NAME), plan.encode())?;
         let descriptor = File::open(directory.path())?;
         let _janitor = tied::Janitor::of(directory.path());
-        Ok(Arc::new(Recording {
+        Ok(Arc::new(CommandRecording {
             directory,
             descriptor,
             _janitor,
@@ -141,7 +143,7 @@ impl Recording {
 
     /// Runs the command on the real file system, until it ends or `must_stop` returns true. An instrumented program that holds
     /// it up for longer than `limit` is killed.
-    pub fn run(
+    pub fn run_test_command(
         &self,
         command: &Program,
         [stdin, stdout, stderr]: [Stdio; 3],
@@ -154,36 +156,55 @@ impl Recording {
             .args(&command.args)
             .current_dir(&command.directory);
         process.env_clear().envs(command.environment.iter().cloned());
-        process.env(layout::VARIABLE, std::path::absolute(self.directory.path())?);
-        let known = command.environment.iter().find(|(name, _)| name == preload::VARIABLE);
-        process.env(preload::VARIABLE, preload::added(known.map(|(_, value)| &**value))?);
+        process.env(
+            layout::RECORDING_DIR_ENV_VAR,
+            std::path::absolute(self.directory.path())?,
+        );
+        let known = command
+            .environment
+            .iter()
+            .find(|(name, _)| name == preload::LD_PRELOAD_VARIABLE);
+        process.env(
+            preload::LD_PRELOAD_VARIABLE,
+            preload::ld_preload_with_library(known.map(|(_, value)| &**value))?,
+        );
         process.stdin(stdin).stdout(stdout).stderr(stderr);
-        let child = tied::supervised(mark(&mut process, &self.descriptor)).spawn()?;
-        let watchdog = Watchdog::new(self.directory.path().join(layout::INVOCATIONS), child.id(), limit);
-        native::wait(child, &|| {
-            watchdog.check();
+        let child = tied::run_under_supervisor(pass_recording_fd_via_rlimit(&mut process, &self.descriptor)).spawn()?;
+        let watchdog = HungProgramWatchdog::new(
+            self.directory.path().join(layout::INVOCATIONS_DIR_NAME),
+            child.id(),
+            limit,
+        );
+        native::wait_or_kill(child, &|| {
+            watchdog.kill_program_if_hung();
             must_stop()
         })
     }
 
     /// The tests of the command that has run: one for each distinct invocation, not yet split into test cases. They are sorted
     /// by name, so that a parallel command gives the same list each time.
-    pub fn started(self: &Arc<Recording>, context: Context<'_>) -> io::Result<Vec<Test>> {
+    pub fn tests_from_invocations(
+        self: &Arc<CommandRecording>,
+        context: TestCommandContext<'_>,
+    ) -> io::Result<Vec<SuiteTest>> {
         let mut invocations = Vec::new();
-        for entry in fs::read_dir(self.directory.path().join(layout::INVOCATIONS))? {
-            invocations.extend(Invocation::read(entry?.path())?);
+        for entry in fs::read_dir(self.directory.path().join(layout::INVOCATIONS_DIR_NAME))? {
+            invocations.extend(RecordedInvocation::read_from_directory(entry?.path())?);
         }
         invocations.sort_by_key(|invocation| invocation.command.started);
-        let mut tests = family::tests(self, &invocations, context)?;
-        tests.extend(uninstrumented::tests(self.directory.path(), context)?);
+        let mut tests = family::tests_for_invocations(self, &invocations, context)?;
+        tests.extend(uninstrumented::list_uninstrumented_tests(
+            self.directory.path(),
+            context,
+        )?);
         Ok(tests)
     }
 
     /// The path at which the recording keeps its copy of this version of a file. The copy may not exist.
-    fn copy(&self, version: u64) -> PathBuf {
+    fn path_of_file_copy(&self, version: u64) -> PathBuf {
         self.directory
             .path()
-            .join(layout::COPIES)
+            .join(layout::FILE_COPIES_DIR_NAME)
             .join(format!("{version:016x}"))
     }
 }

@@ -2,7 +2,7 @@
 
 /// A test framework.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Framework {
+pub enum TestFramework {
     /// GoogleTest.
     GoogleTest,
     /// Catch2, version 2.

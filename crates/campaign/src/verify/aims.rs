@@ -1,6 +1,6 @@
 //! Locates the statements of a stored race in the new build, so that directed runs can target them.
 
-use super::Target;
+use super::FindingToVerify;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
 use deadheat_confirm::Program;
@@ -12,16 +12,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The maximum number of a bug's racing pairs that are looked up.
-const MAX_PAIRS: usize = 8;
+const MAX_RELOCATED_RACES: usize = 8;
 
-impl Target {
+impl FindingToVerify {
     /// The bug's races, moved to their statements in the new build, as candidates for directed runs.
-    pub(super) fn aims(&self, program: &Program) -> Vec<Finding> {
+    pub(super) fn races_in_new_build(&self, program: &Program) -> Vec<Finding> {
         let races = self
             .entries
             .iter()
             .filter(|entry| entry.accesses.len() == 2)
-            .take(MAX_PAIRS);
+            .take(MAX_RELOCATED_RACES);
         let frames = races
             .clone()
             .flat_map(|race| &race.accesses)
@@ -43,7 +43,7 @@ impl Target {
                 accesses: race
                     .accesses
                     .iter()
-                    .map(|access| moved(access, &sites))
+                    .map(|access| locate_access_in_new_build(access, &sites))
                     .collect::<Option<_>>()?,
                 verdict: Verdict::Suspected,
                 evidence: None,
@@ -57,7 +57,7 @@ impl Target {
 }
 
 /// Maps an access of the old build to the nearest statement in the new build that has the same kind and is in the same function.
-fn moved(access: &Access, sites: &SiteIndex) -> Option<Access> {
+fn locate_access_in_new_build(access: &Access, sites: &SiteIndex) -> Option<Access> {
     let name = |file: &str| Path::new(file).file_name().map(std::ffi::OsStr::to_owned);
     let has_kind = |kind: SiteKind| match access.kind {
         AccessKind::Free => kind == SiteKind::Free,
@@ -65,9 +65,9 @@ fn moved(access: &Access, sites: &SiteIndex) -> Option<Access> {
         AccessKind::Write | AccessKind::ReadWrite => kind.writes() && kind != SiteKind::Free,
     };
     // Stored names are demangled, or not if an earlier version stored them.
-    let function = names::demangled(&access.function);
+    let function = names::demangle_cpp20(&access.function);
     let is_in_function = |new: &Statement| {
-        let rest = function.strip_prefix(&*names::demangled(&new.function));
+        let rest = function.strip_prefix(&*names::demangle_cpp20(&new.function));
         rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_'))
     };
     let fits = |new: &&Statement| {

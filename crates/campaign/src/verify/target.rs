@@ -12,19 +12,19 @@ use std::path::Path;
 
 /// A stored finding whose fix is to be verified, with what is known about the old build that showed it.
 #[derive(Debug)]
-pub struct Target {
+pub struct FindingToVerify {
     /// The findings that share the bug's cause. The one that the user named comes first.
     pub(super) entries: Vec<Finding>,
     pub(super) unfixed: Unfixed,
-    /// The program and its input.
+    /// The old build's program and the input with which it showed the finding.
     pub input: Input,
     /// The options of the hunt that made the finding, if they are stored.
-    pub remembered: Option<Remembered>,
+    pub stored_options: Option<Remembered>,
     /// The test that showed the finding, if it was found in a test suite.
     pub test: Option<RememberedTest>,
     pub(super) execution: Option<Execution>,
     /// The number of runs that hunts made of the old build with this input.
-    pub(super) runs: u64,
+    pub(super) old_build_runs: u64,
 
     /// Whether a run of the old build is known to have passed.
     pub(super) had_passing_run: bool,
@@ -33,11 +33,11 @@ pub struct Target {
     pub(super) must_end: bool,
 }
 
-impl Target {
+impl FindingToVerify {
     /// Loads the proven finding with this id from the latest build that showed it. A wrong fix can leave a plain crash under the same id.
     /// Such a crash says less about the bug, so if the input is the same, the old build of the previous verification is used instead.
-    pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
-        let mut verified = store.verified().into_iter();
+    pub fn load_from_store(store: &Store, id: &str) -> Result<Option<FindingToVerify>, StoreError> {
+        let mut verified = store.verified_findings().into_iter();
         let verified = verified.find(|verified| verified.entries[0].id.eq_ignore_ascii_case(id));
         let latest = store.shown(id, None)?.zip(store.execution(id, None)?);
         let build = verified
@@ -59,7 +59,7 @@ impl Target {
         let Some(input) = store.input(program, hash)? else {
             return Ok(None);
         };
-        let mut known = proven(store, program, hash)?;
+        let mut known = load_proven_findings(store, program, hash)?;
         if let Some(named) = known.iter().position(|finding| finding.id == entries[0].id) {
             entries = vec![known.remove(named)];
             let cause = entries[0].cause.clone();
@@ -67,16 +67,16 @@ impl Target {
         }
         for other in store.inputs()? {
             if other.program == input.program && other.hash() != hash {
-                known.extend(proven(store, program, other.hash())?);
+                known.extend(load_proven_findings(store, program, other.hash())?);
             }
         }
         let mut seen: HashSet<String> = entries.iter().map(|entry| entry.fingerprint.clone()).collect();
         known.retain(|finding| seen.insert(finding.fingerprint.clone()));
 
-        let remembered = store.remembered(&entries[0])?;
+        let remembered = store.load_finding_options(&entries[0])?;
         let test = match &remembered {
             Some(remembered) => remembered.test.clone(),
-            None => stored_test(store, &input)?,
+            None => stored_test_with_input(store, &input)?,
         };
         // A verification replaces these notes if only a library was rebuilt, so it keeps what they said.
         let notes = store.notes(Subject::Hunt(input.program, hash))?;
@@ -92,32 +92,32 @@ impl Target {
             });
         let was_noted = |fact: fn(&Verified) -> bool| verified.as_ref().is_some_and(fact);
         let lacked = |what| notes.stats.remaining.contains(&what);
-        Ok(Some(Target {
+        Ok(Some(FindingToVerify {
             had_passing_run: was_noted(|verified| verified.had_passing_run)
                 || notes.stats.schedules > 0 && !lacked(Remaining::NoPassingRun),
             must_end: was_noted(|verified| verified.had_ending_run)
                 || test.is_some()
                 || !lacked(Remaining::BoundedRuns),
-            runs: store.spent(program, hash)?.0,
+            old_build_runs: store.spent(program, hash)?.0,
             entries,
             unfixed,
             input,
-            remembered,
+            stored_options: remembered,
             test,
             execution,
         }))
     }
 
     /// The path of the executable that showed the finding.
-    pub fn file(&self) -> &Path {
+    pub fn executable_path(&self) -> &Path {
         Path::new(<std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(
             &self.input.file,
         ))
     }
 
     /// A lower bound on the number of threads that the old build started. Its recorded run may have ended before it started them all.
-    pub(super) fn started_threads(&self) -> usize {
-        if let Some(how) = self.remembered.as_ref().filter(|how| how.threads > 0) {
+    pub(super) fn min_started_threads(&self) -> usize {
+        if let Some(how) = self.stored_options.as_ref().filter(|how| how.threads > 0) {
             return how.threads;
         }
         let switches = self.execution.iter().flat_map(|execution| &execution.switches);
@@ -126,7 +126,7 @@ impl Target {
     }
 
     /// Whether replaying the recorded run still shows the finding. Only an unchanged executable is replayed: the fix may be in a library.
-    pub(super) fn still_repeats(&self, program: &Program, options: &Options) -> bool {
+    pub(super) fn still_reproduces(&self, program: &Program, options: &Options) -> bool {
         let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
         let Some(execution) = self.execution.as_ref().filter(|_| is_same_file) else {
             return false;
@@ -158,7 +158,7 @@ impl Target {
 }
 
 /// The proven findings of one build with one input, each with its cause assigned.
-fn proven(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
+fn load_proven_findings(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
     let mut findings = store.findings(program, input)?;
     findings.retain(|finding| finding.verdict > Verdict::Suspected);
     cause::assign(&mut findings);
@@ -166,9 +166,9 @@ fn proven(store: &Store, program: u64, input: u64) -> Result<Vec<Finding>, Store
 }
 
 /// Looks up the stored test that has this input. Used for a finding whose hunt options are not stored.
-fn stored_test(store: &Store, input: &Input) -> Result<Option<RememberedTest>, StoreError> {
+fn stored_test_with_input(store: &Store, input: &Input) -> Result<Option<RememberedTest>, StoreError> {
     let (mut tests, file) = (store.tests()?.into_iter(), input.program().file);
-    let test = tests.find(|test| test.input == Some(input.hash()) && test.file() == file);
+    let test = tests.find(|test| test.input == Some(input.hash()) && test.executable_path() == file);
     Ok(test.map(|test| RememberedTest {
         name: test.result.name,
         group: test.result.group,

@@ -148,7 +148,7 @@ pub fn run(program: &Program, base: Kind, prefix: Prefix, reversals: &Reversals)
         running = chosen.index();
     }
     Execution {
-        observed: policy.search().unwrap().finish(),
+        observed: policy.search().unwrap().finish_recording(),
         hybrid: detectors[0].pairs(),
         reads_from: detectors[1].pairs(),
     }

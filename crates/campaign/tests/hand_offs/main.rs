@@ -12,7 +12,7 @@ mod figures_example;
 mod schedules_example;
 
 use deadheat_model::search::{Prefix, Reversals};
-use deadheat_planner::frontier::{Frontier, Test};
+use deadheat_planner::frontier::{EdgeFrontier, EdgeTest};
 use deadheat_schedule::Kind;
 use deadheat_wire::plan::ProcessName;
 use execution::{Execution, run};
@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 const PROGRAMS: u64 = 300;
 const FIFO: Kind = Kind::Fifo { quantum: 0 };
 
-fn run_test(program: &Program, base: Kind, test: &Test) -> Execution {
+fn run_test(program: &Program, base: Kind, test: &EdgeTest) -> Execution {
     let reversals = Reversals {
         sources: test.sources.clone(),
         length: test.length,
@@ -34,9 +34,9 @@ fn run_test(program: &Program, base: Kind, test: &Test) -> Execution {
 }
 
 /// The same test without the pauses at other edges.
-fn of_one_edge(test: Test) -> Test {
+fn of_one_edge(test: EdgeTest) -> EdgeTest {
     let edge = test.prefixes.iter().find_map(|(_, prefix)| prefix.reverse);
-    Test {
+    EdgeTest {
         sources: Vec::from_iter(edge.map(|edge| edge.source.location)),
         ..test
     }
@@ -44,26 +44,26 @@ fn of_one_edge(test: Test) -> Test {
 
 /// The runs of a search that tests every occurrence of every edge, without any random schedule.
 fn search(program: &Program) -> Vec<Execution> {
-    let (mut frontier, mut runs) = (Frontier::default(), Vec::new());
+    let (mut frontier, mut runs) = (EdgeFrontier::default(), Vec::new());
     let mut fixed = [FIFO, Kind::Newest { quantum: 0 }, Kind::Fifo { quantum: 2 }].into_iter();
     loop {
-        let next = fixed.next().map(|base| (base, Test::default()));
+        let next = fixed.next().map(|base| (base, EdgeTest::default()));
         let next = next.or_else(|| {
             Some((
                 FIFO,
                 frontier
-                    .test_source()
+                    .next_multi_edge_test()
                     .map(of_one_edge)
-                    .or_else(|| frontier.test_pair())?,
+                    .or_else(|| frontier.next_pair_test())?,
             ))
         });
         let Some((base, test)) = next else { break };
         let execution = run_test(program, base, &test);
         assert!(test.prefixes.is_empty() || execution.observed.reached, "{program:?}");
-        frontier.observe(&test, &[(ProcessName::FIRST, &execution.observed)]);
+        frontier.record_run(&test, &[(ProcessName::FIRST, &execution.observed)]);
         runs.push(execution);
     }
-    assert_eq!(frontier.untested().count(), 0, "{program:?}");
+    assert_eq!(frontier.untested_edges().count(), 0, "{program:?}");
     runs
 }
 
@@ -89,14 +89,14 @@ fn no_reachable_race_is_resolved_as_a_hand_off() {
 fn recorded_time_slices_repeat_the_run() {
     for seed in 0..PROGRAMS / 5 {
         let program = generate(seed);
-        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &Test::default());
+        let first = run_test(&program, Kind::Random { seed, switch: 400 }, &EdgeTest::default());
         let prefix = Prefix {
             slices: first.observed.slices.clone(),
             reverse: None,
         };
-        let test = Test {
+        let test = EdgeTest {
             prefixes: vec![(ProcessName::FIRST, prefix)],
-            ..Test::default()
+            ..EdgeTest::default()
         };
         assert_eq!(run_test(&program, FIFO, &test).observed, first.observed, "seed {seed}");
     }

@@ -1,8 +1,10 @@
 //! Distinguishes a test's timing assumption from a bug that needs a long stall of a thread.
 //!
 //! A timing assumption says that some work is done by some time, so the test fails if a thread stalls anywhere before that work. A bug has
-//! a vulnerable window (a gap): the program tolerates the same stall a little earlier. In doubt, a failure counts as a timing assumption,
-//! since a false finding is worse.
+//! a vulnerable window (a gap): the program tolerates the same stall a little earlier.
+//!
+//! The earlier stall is tried only if the failed check follows the end of both threads, or if all threads were stuck until a long timeout.
+//! Otherwise, and whenever in doubt, a failure counts as a timing assumption, since a false finding is worse than one assumption too many.
 
 use super::{Minimiser, Showing};
 use crate::baseline::Baseline;
@@ -17,13 +19,13 @@ use deadheat_model::{SiteKind, ThreadId};
 use deadheat_wire::plan::{Deviation, Plan, Policy, Switch};
 use deadheat_wire::record::{Step, StepKind};
 
-/// A run whose threads are all idle for this many nanoseconds longer than in the baseline run was stuck until a timeout expired.
-const STUCK_NS: u64 = 2_000_000_000;
+/// A run whose threads are all idle for this many nanoseconds longer than under the default schedule was stuck until a timeout expired.
+const STUCK_IDLE_THRESHOLD_NS: u64 = 2_000_000_000;
 /// The maximum number of preemptions that are moved to test a minimised run. With more, the failure counts as a timing assumption.
-const MAX_PREEMPTIONS: usize = 3;
+const MAX_PREEMPTIONS_TO_MOVE: usize = 3;
 
 /// Parts of the names of exceptions that the C++ standard library throws, and that a test's own checks do not throw.
-const LIBRARY_EXCEPTIONS: [&str; 5] = [
+const STD_EXCEPTION_NAME_PARTS: [&str; 5] = [
     "::bad_",
     "::out_of_range",
     "::length_error",
@@ -32,7 +34,7 @@ const LIBRARY_EXCEPTIONS: [&str; 5] = [
 ];
 
 /// The virtual time, in nanoseconds, during which no thread of a run was runnable.
-fn idle_ns(run: &Run) -> u64 {
+fn all_threads_idle_ns(run: &Run) -> u64 {
     let ended = run.records.ended.as_ref();
     ended.map_or(0, |ended| ended.virtual_ns.saturating_sub(ended.hurried_ns))
 }
@@ -49,14 +51,14 @@ fn dies_of_library_exception(proof: &Proof, story: &Story) -> bool {
                 .iter()
                 .any(|switch| switch.timeout && switch.to == thread)
     };
-    let is_misuse = |message: &str| LIBRARY_EXCEPTIONS.iter().any(|name| message.contains(name));
+    let is_misuse = |message: &str| STD_EXCEPTION_NAME_PARTS.iter().any(|name| message.contains(name));
     matches!(Outcome::of(&proof.run), Outcome::UncaughtException(message) if is_misuse(&message))
         && thrower.is_some_and(|(thread, _)| !has_slept(*thread))
 }
 
 impl Minimiser<'_> {
     /// Whether the failure in a minimised proof is caused by a timing assumption of the test, rather than by a bug.
-    pub fn is_assumption(&self, proof: &Proof, baseline: &Baseline) -> Result<bool, RunError> {
+    pub fn is_timing_assumption(&self, proof: &Proof, baseline: &Baseline) -> Result<bool, RunError> {
         if !is_stalled_failure(&proof.run) {
             return Ok(false);
         }
@@ -64,19 +66,22 @@ impl Minimiser<'_> {
             return Ok(true);
         };
         if (0..story.steps.len()).any(|step| story.details.is_interrupted(step))
-            && !self.is_usually_interrupted(baseline)?
+            && !self.has_eintr_in_default_run(baseline)?
             || dies_of_library_exception(proof, story)
         {
             return Ok(false);
         }
-        let was_stuck = idle_ns(&proof.run) >= idle_ns(&baseline.run).saturating_add(STUCK_NS);
+        let was_stuck = all_threads_idle_ns(&proof.run)
+            >= all_threads_idle_ns(&baseline.run).saturating_add(STUCK_IDLE_THRESHOLD_NS);
         let preemptions = Vec::from_iter(story.switches.iter().filter(|switch| switch.preempts));
-        if preemptions.len() > MAX_PREEMPTIONS || !was_stuck && !self.checks_afterwards(proof, story, baseline)? {
+        if preemptions.len() > MAX_PREEMPTIONS_TO_MOVE
+            || !was_stuck && !self.did_check_fail_after_threads_finish(proof, story, baseline)?
+        {
             return Ok(true);
         }
         let mut has_gap = false;
         for preemption in preemptions {
-            match self.tolerates_earlier_stall(proof, (story, switches), preemption)? {
+            match self.passes_with_earlier_preemption(proof, (story, switches), preemption)? {
                 Some(true) => has_gap = true,
                 Some(false) => return Ok(true),
                 None => {}
@@ -86,7 +91,7 @@ impl Minimiser<'_> {
     }
 
     /// Whether signals interrupt calls under the default schedule too, which shows that the program copes with interrupted calls.
-    fn is_usually_interrupted(&self, baseline: &Baseline) -> Result<bool, RunError> {
+    fn has_eintr_in_default_run(&self, baseline: &Baseline) -> Result<bool, RunError> {
         let traced = Plan {
             trace: true,
             ..baseline.fifo_plan.clone()
@@ -97,7 +102,12 @@ impl Minimiser<'_> {
 
     /// Whether another thread ran between one thread's two uses of an object, and the failed check came after both threads finished their
     /// work.
-    fn checks_afterwards(&self, proof: &Proof, story: &Story, baseline: &Baseline) -> Result<bool, RunError> {
+    fn did_check_fail_after_threads_finish(
+        &self,
+        proof: &Proof,
+        story: &Story,
+        baseline: &Baseline,
+    ) -> Result<bool, RunError> {
         let Some(swap) = story.swap.as_ref().filter(|_| story.is_unserialisable()) else {
             return Ok(false);
         };
@@ -132,8 +142,8 @@ impl Minimiser<'_> {
         let Some(ends) = workers.map(end_of).collect::<Option<Vec<_>>>() else {
             return Ok(false);
         };
-        let usual = failed_checks::announced(&baseline.run).len();
-        if failed_checks::announced(&proof.run).len() <= usual {
+        let usual = failed_checks::failure_lines(&baseline.run).len();
+        if failed_checks::failure_lines(&proof.run).len() <= usual {
             return Ok(true);
         }
         // A test framework goes on after a failed check, so its message tells when that was.
@@ -146,12 +156,12 @@ impl Minimiser<'_> {
         };
         plan.extension.second.max_steps = last_end.saturating_sub(created.map_or(0, |step| step.step)).max(1);
         let until_ends = self.executor.run(&plan)?;
-        Ok(failed_checks::announced(&until_ends).len() <= usual)
+        Ok(failed_checks::failure_lines(&until_ends).len() <= usual)
     }
 
-    /// Moves a preemption back to the earliest point since its thread last waited at which the stall still happens, and returns whether
-    /// that run passes. Returns `None` if there is no such point.
-    fn tolerates_earlier_stall(
+    /// Moves a preemption back to the earliest point since its thread last waited at which the thread is still delayed for long (stalls),
+    /// and returns whether that run passes. Returns `None` if there is no such point.
+    fn passes_with_earlier_preemption(
         &self,
         proof: &Proof,
         (story, deviations): (&Story, &[Deviation]),

@@ -11,7 +11,7 @@ use deadheat_wire::plan::Plan;
 use deadheat_wire::record::Waiting;
 
 /// The maximum number of distinct waits (by stack and object) that are tested with a spurious wake-up, in one run each.
-const MAX_PLACES: usize = 8;
+const MAX_SPURIOUS_WAKEUP_TRIALS: usize = 8;
 
 impl Minimiser<'_> {
     /// The threads in this run's deadlock that make progress if woken spuriously. `None` if there is no deadlock, or not all could be
@@ -34,7 +34,7 @@ impl Minimiser<'_> {
                 ready.extend(ready.contains(&known.thread).then_some(waiting.thread));
                 continue;
             }
-            if tried.len() == MAX_PLACES || (self.stop)() {
+            if tried.len() == MAX_SPURIOUS_WAKEUP_TRIALS || (self.stop)() {
                 return Ok(None);
             }
             tried.push(waiting);

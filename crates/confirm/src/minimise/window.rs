@@ -1,25 +1,27 @@
-//! Tests the window of an atomicity violation, by moving its preemption.
+//! Finds the window of an atomicity violation (the steps between which a preemption causes the failure), by moving its preemption.
 //!
 //! A thread may be preempted between two uses of an object although those two uses are not the fault: the other thread may reach the object
-//! only because of something that the preempted thread did later, to another object.
+//! only because of something that the preempted thread did later, to another object. So the preemption is moved back, by up to 8 scheduling
+//! points, until the run passes. If the operation there uses another object, the report leads with that object.
 
 use super::attempts::Attempts;
 use super::{DECISIVE, Minimal, Minimiser};
-use crate::outcome::story::{Story, Window, at_one_object};
+use crate::outcome::story::{Story, VulnerableWindow, at_one_object};
 use crate::run::RunError;
 use crate::run::plans::{walk, with};
-use deadheat_wire::extension::AtomicRegion;
+use deadheat_wire::extension::NonPreemptibleRegion;
 use deadheat_wire::plan::{Deviation, Plan, Switch};
 use deadheat_wire::weak::AtomicOperation;
 
 /// The maximum number of scheduling points by which a preemption is moved back. Each point takes one run.
-const MAX_POINTS: u64 = 8;
+const MAX_PREEMPTION_MOVE_BACK_POINTS: u64 = 8;
 /// The maximum number of scheduling points by which a preemption is delayed: enough to pass a short critical section.
-const LATER_POINTS: u64 = 3;
-/// The maximum number of random schedules that look for the failure while preemptions inside the window are forbidden.
-const SEARCH_RUNS: u32 = 24;
+const MAX_PREEMPTION_DELAY_POINTS: u64 = 3;
+/// The maximum number of random schedules that look for the failure while no preemption is allowed in the code region that the report would
+/// advise making atomic.
+const MAX_ATOMIC_REGION_RUNS: u32 = 24;
 /// The maximum number of scheduling points by which a preemption is delayed to move it out of a test harness.
-const HARNESS_POINTS: u32 = 48;
+const MAX_PREEMPTION_DELAY_IN_HARNESS: u32 = 48;
 
 impl Minimiser<'_> {
     /// Whether the run still fails if the preemption `kept[needed]` comes after the operation that it interrupts.
@@ -30,7 +32,7 @@ impl Minimiser<'_> {
         needed: usize,
     ) -> Result<bool, RunError> {
         let mut moved = kept.to_vec();
-        for _ in (0..LATER_POINTS).take_while(|_| !kept[needed].waits && !(self.stop)()) {
+        for _ in (0..MAX_PREEMPTION_DELAY_POINTS).take_while(|_| !kept[needed].waits && !(self.stop)()) {
             moved[needed].point += 1;
             if attempts.showing.by(&self.executor.run(&with(&attempts.plan, &moved))?) {
                 return Ok(true);
@@ -45,8 +47,8 @@ impl Minimiser<'_> {
             trace: true,
             ..attempts.plan.clone()
         };
-        plan.extension.third.atomic_region = region(story);
-        for seed in (0..SEARCH_RUNS.min(self.runs)).take_while(|_| !(self.stop)()) {
+        plan.extension.third.atomic_region = suggested_atomic_region(story);
+        for seed in (0..MAX_ATOMIC_REGION_RUNS.min(self.runs)).take_while(|_| !(self.stop)()) {
             if attempts.showing.by(&self.executor.run(&walk(&plan, seed))?) {
                 return Ok(true);
             }
@@ -84,7 +86,7 @@ impl Minimiser<'_> {
             return Ok(false);
         };
         let (first, mut moved) = (kept[at].point, kept.to_vec());
-        for _ in (0..HARNESS_POINTS.min(self.runs)).take_while(|_| !(self.stop)()) {
+        for _ in (0..MAX_PREEMPTION_DELAY_IN_HARNESS.min(self.runs)).take_while(|_| !(self.stop)()) {
             moved[at].point += 1;
             if attempts.run(&moved)?.is_none() {
                 break;
@@ -94,22 +96,22 @@ impl Minimiser<'_> {
         Ok(kept[at].point > first)
     }
 
-    /// Finds the window in which the preemption `kept[needed]` causes the failure, if that window opens at an object other than the one
-    /// that the trace's swapped steps use.
+    /// Finds the range of steps (the window) in which the preemption `kept[needed]` causes the failure. Returns it only if it begins at
+    /// another object than the one used by the two steps whose order decides the failure.
     pub(super) fn window(
         &self,
         plan: &Plan,
         kept: &[Deviation],
         needed: usize,
         story: &Story,
-    ) -> Result<Option<Window>, RunError> {
+    ) -> Result<Option<VulnerableWindow>, RunError> {
         let (preemption, mut moved) = (kept[needed], kept.to_vec());
         let is_own = |other: &&Deviation| (other.process, other.of) == (preemption.process, preemption.of);
         let first = kept[..needed]
             .iter()
             .rfind(is_own)
             .map_or(0, |earlier| earlier.point + 1);
-        let points = first.max(preemption.point.saturating_sub(MAX_POINTS))..preemption.point;
+        let points = first.max(preemption.point.saturating_sub(MAX_PREEMPTION_MOVE_BACK_POINTS))..preemption.point;
         for point in points.rev().take_while(|_| !preemption.waits && !(self.stop)()) {
             moved[needed].point = point;
             let run = self.executor.run(&with(plan, &moved))?;
@@ -117,16 +119,16 @@ impl Minimiser<'_> {
                 let mut switches = run.records.switches_of(preemption.process);
                 let switch =
                     switches.find(|switch| (switch.of, switch.point, switch.waits) == (preemption.of, point, false));
-                return Ok(switch.and_then(|switch| opened_at(story, switch.step)));
+                return Ok(switch.and_then(|switch| window_opened_at_step(story, switch.step)));
             }
         }
         Ok(None)
     }
 }
 
-/// The window that the preempted thread opens with its first operation at or after the scheduling point `step`. The passing and the failing
-/// run are identical up to that point.
-fn opened_at(story: &Story, step: u64) -> Option<Window> {
+/// The window (the steps during which a preemption causes the failure) that the preempted thread opens with its first operation at or after
+/// the scheduling point `step`. The passing and the failing run are identical up to that point.
+fn window_opened_at_step(story: &Story, step: u64) -> Option<VulnerableWindow> {
     let (swap, steps) = (story.swap.as_ref()?, &story.steps);
     let pending = &steps[swap.second];
     let opens = steps[..swap.second]
@@ -141,12 +143,12 @@ fn opened_at(story: &Story, step: u64) -> Option<Window> {
     let resumed = (swap.first..steps.len()).find(|at| steps[*at].thread == pending.thread);
     let observes = (opens..resumed.unwrap_or(steps.len()))
         .find(|at| steps[*at].thread == observer && at_one_object(&steps[*at], &steps[opens]))?;
-    Some(Window { opens, observes })
+    Some(VulnerableWindow { opens, observes })
 }
 
-/// The code region to make atomic: from the thread's previous use of the object to the second swapped step of the trace. The callers of the
-/// function that contains both are ignored.
-fn region(story: &Story) -> Option<AtomicRegion> {
+/// The code region to make atomic. It ends at the second of the two steps whose order decides the failure, and begins at that thread's
+/// previous use of the same object. The callers of the function that contains both are ignored.
+fn suggested_atomic_region(story: &Story) -> Option<NonPreemptibleRegion> {
     let (second, steps) = (story.swap.as_ref()?.second, &story.steps);
     let to = &steps[second];
     let mut own = steps[..second]
@@ -162,8 +164,12 @@ fn region(story: &Story) -> Option<AtomicRegion> {
         .zip(to.stack.iter().rev())
         .take_while(|(a, b)| a == b)
         .count();
-    let key = |stack: &[u64]| AtomicOperation::keys(stack).take((stack.len() - callers).max(1)).last();
-    Some(AtomicRegion {
+    let key = |stack: &[u64]| {
+        AtomicOperation::stack_prefix_hashes(stack)
+            .take((stack.len() - callers).max(1))
+            .last()
+    };
+    Some(NonPreemptibleRegion {
         from: key(&from.stack)?,
         to: key(&to.stack)?,
         max_steps: 2 * distance,

@@ -1,10 +1,10 @@
-//! Collects the signs of runs (failures, misuses and other symptoms) until a hunt adds them to its ledger of claims.
+//! Collects the signs of runs (failures, misuses and other symptoms) until a hunt adds them to its list of possible findings.
 //!
 //! A log keeps each sign once, with the few runs that show it best. Parallel jobs have a log each, and those are joined in the order
 //! of the jobs, so the result does not depend on which run ended first.
 
 use crate::outcome::sign::{Sign, signs};
-use crate::outcome::stall::{has_long_stall, stall_size};
+use crate::outcome::stall::{has_long_stall, stall_ms_and_preemptions};
 use crate::outcome::{Outcome, long_timeout};
 use crate::run::output::Output;
 use crate::run::{End, Run, plans};
@@ -15,10 +15,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The maximum number of example runs that are kept for one sign (a symptom that runs have shown).
-pub const MAX_EXAMPLES: usize = 4;
+pub const MAX_EXAMPLE_RUNS: usize = 4;
 
 /// The maximum number of runs of a hunt that are examined for a lost wake-up that a long timeout hides.
-const MAX_TIMED_OUT: usize = 16;
+const MAX_LONG_TIMEOUT_RUNS: usize = 16;
 
 /// A run that shows a sign (a symptom such as a failure or a misuse), with its plan.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub struct Example {
 
 /// How weak a memory model a run needs for its stale reads. Reports prefer the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Staleness {
+pub enum StaleReadUse {
     /// The run has no stale read.
     None,
     /// The run's stale reads are possible on x86-64.
@@ -40,27 +40,28 @@ pub enum Staleness {
     Weaker,
 }
 
-impl Staleness {
+impl StaleReadUse {
     /// Classifies a run by the memory model that its stale reads need.
-    pub fn of(plan: &Plan, run: &Run) -> Staleness {
+    pub fn of_run(plan: &Plan, run: &Run) -> StaleReadUse {
         let is_tso = (plan.extension.weak.as_ref()).is_some_and(|weak| weak.model == MemoryModel::Tso);
         match run.records.weak.as_ref().filter(|weak| !weak.choices.is_empty()) {
-            None => Staleness::None,
-            Some(weak) if is_tso || weak.on_x86 => Staleness::OnX86,
-            Some(_) => Staleness::Weaker,
+            None => StaleReadUse::None,
+            Some(weak) if is_tso || weak.on_x86 => StaleReadUse::OnX86,
+            Some(_) => StaleReadUse::Weaker,
         }
     }
 }
 
 impl Example {
-    /// The sort key of this run among the examples of a sign; lower is better. Of two examples with the same key, the earlier is kept.
-    fn rank(&self, sign: &Sign) -> [u64; 3] {
+    /// The sort key of this run among the example runs that show the symptom `sign`; lower is better. Of two examples with the same key,
+    /// the earlier is kept.
+    fn example_run_sort_key(&self, sign: &Sign) -> [u64; 3] {
         let (plan, records) = (&self.plan, &self.run.records);
         let hash = records.schedule_hash().unwrap_or(u64::MAX);
         match sign {
-            Sign::Failure(..) => [Staleness::of(plan, &self.run) as u64, 0, 0],
+            Sign::Failure(..) => [StaleReadUse::of_run(plan, &self.run) as u64, 0, 0],
             Sign::Stall(..) => {
-                let (ms, preemptions) = stall_size(&self.run);
+                let (ms, preemptions) = stall_ms_and_preemptions(&self.run);
                 [
                     u64::from(plan.extension.weak.is_some()) << 63 | ms,
                     preemptions as u64,
@@ -85,22 +86,22 @@ impl Example {
 
 /// One sign (a symptom such as a failure or a misuse), and the runs that have shown it.
 #[derive(Clone, Debug)]
-pub struct Sighting {
+pub struct ObservedSymptom {
     /// The symptom that the runs have shown.
     pub sign: Sign,
-    /// Whether a run of a search has shown the sign. If false, only runs that prove or explain something else have shown it.
+    /// Whether a run that searched for bugs has shown the symptom. If false, only runs that prove or explain something else have shown it.
     pub is_sought: bool,
-    /// The runs that show the sign best, with the best first.
+    /// The runs that show the symptom best, with the best first.
     pub examples: Vec<Arc<Example>>,
-    /// The number of the first run that showed the sign, counted from 1.
+    /// The number of the first run that showed the symptom, counted from 1.
     pub first_run: u64,
-    /// The number of runs under the default schedule's plan that showed the sign.
+    /// The number of runs under the default schedule's plan that showed the symptom.
     pub baseline_runs: u32,
 }
 
-impl Sighting {
-    /// Adds a later sighting of the same sign.
-    pub fn merge(&mut self, later: Sighting) {
+impl ObservedSymptom {
+    /// Merges the runs of a `later` observation of the same symptom into this one, keeping the best examples.
+    pub fn merge(&mut self, later: ObservedSymptom) {
         self.baseline_runs += later.baseline_runs;
         // The proof of a failure follows the schedule that a search has found.
         if later.is_sought != self.is_sought && !matches!(self.sign, Sign::Misuse(..)) {
@@ -111,15 +112,15 @@ impl Sighting {
         }
         self.is_sought |= later.is_sought;
         let capacity = match self.sign {
-            Sign::Stall(..) => MAX_EXAMPLES,
-            Sign::Misuse(..) => MAX_EXAMPLES / 2,
+            Sign::Stall(..) => MAX_EXAMPLE_RUNS,
+            Sign::Misuse(..) => MAX_EXAMPLE_RUNS / 2,
             _ => 1,
         };
         for example in later.examples {
-            let rank = example.rank(&self.sign);
+            let rank = example.example_run_sort_key(&self.sign);
             if let Err(at) = self
                 .examples
-                .binary_search_by_key(&rank, |known| known.rank(&self.sign))
+                .binary_search_by_key(&rank, |known| known.example_run_sort_key(&self.sign))
             {
                 self.examples.insert(at, example);
                 self.examples.truncate(capacity);
@@ -130,7 +131,7 @@ impl Sighting {
 
 /// The results of a passing run that a test script can observe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Visible {
+pub struct ScriptVisibleResult {
     /// How the run ended.
     pub end: End,
     /// The run's standard output and standard error, or empty outputs if no script reads them.
@@ -141,35 +142,35 @@ pub struct Visible {
 
 /// A summary of the runs that have passed.
 #[derive(Debug, Default)]
-pub struct Passed {
+pub struct PassingRuns {
     /// Whether any run has passed.
-    pub any: bool,
+    pub has_any: bool,
     /// Whether a run with race detection has passed.
     pub with_detection: bool,
     /// The first two passing runs that a test script could distinguish, each with its plan and the hash of its schedule.
-    pub visible: Vec<(Visible, Plan, u64)>,
+    pub visible: Vec<(ScriptVisibleResult, Plan, u64)>,
     /// The shortest virtual time of a passing run without a long timeout, in nanoseconds.
     quickest_ns: Option<u64>,
-    /// The first passing runs in which a long timeout followed a missed signal. A run that `take_delayed` has removed leaves `None`.
+    /// The first passing runs in which a long timeout followed a missed signal. A run that `take_run_delayed_by_timeout` has removed leaves `None`.
     timed_out: Vec<Option<Arc<Example>>>,
 }
 
-impl Passed {
+impl PassingRuns {
     /// Removes and returns a run in which a long timeout followed a missed signal, and made it take longer than a run without such a
     /// timeout.
-    pub fn take_delayed(&mut self) -> Option<Arc<Example>> {
+    pub fn take_run_delayed_by_timeout(&mut self) -> Option<Arc<Example>> {
         let quickest = self.quickest_ns?;
         let mut places = self.timed_out.iter_mut();
-        places.find_map(|place| place.take_if(|example| long_timeout::has_delayed(&example.run, quickest)))
+        places.find_map(|place| place.take_if(|example| long_timeout::is_delayed_by_timeout(&example.run, quickest)))
     }
 
     /// Adds the summary of later passing runs to this one.
-    pub fn merge(&mut self, later: Passed) {
-        self.any |= later.any;
+    pub fn merge(&mut self, later: PassingRuns) {
+        self.has_any |= later.has_any;
         self.with_detection |= later.with_detection;
         self.quickest_ns = self.quickest_ns.into_iter().chain(later.quickest_ns).min();
         self.timed_out.extend(later.timed_out);
-        self.timed_out.truncate(MAX_TIMED_OUT);
+        self.timed_out.truncate(MAX_LONG_TIMEOUT_RUNS);
         for new in later.visible {
             if self.visible.len() < 2 && self.visible.iter().all(|known| known.0 != new.0) {
                 self.visible.push(new);
@@ -181,28 +182,28 @@ impl Passed {
 /// The contents of a log of runs: their number, the signs (symptoms) that they showed, and a summary of those that passed.
 #[derive(Debug, Default)]
 #[must_use]
-pub struct Entries {
+pub struct RunLogEntries {
     /// The number of runs.
     pub runs: u64,
-    /// The signs that the runs have shown, in the order of their first occurrence.
-    pub sightings: Vec<Sighting>,
+    /// The symptoms (such as failures and misuses) that the runs have shown, in the order of their first occurrence.
+    pub sightings: Vec<ObservedSymptom>,
     /// A summary of the runs that passed.
-    pub passed: Passed,
+    pub passed: PassingRuns,
 }
 
-impl Entries {
-    fn add(&mut self, sighting: Sighting) {
+impl RunLogEntries {
+    fn add_or_merge_symptom(&mut self, sighting: ObservedSymptom) {
         match self
             .sightings
             .iter_mut()
-            .find(|known| known.sign.is_same(&sighting.sign))
+            .find(|known| known.sign.is_same_symptom(&sighting.sign))
         {
             Some(known) => known.merge(sighting),
             None => self.sightings.push(sighting),
         }
     }
 
-    fn add_signs(&mut self, plan: &Plan, run: &Run, is_sought: bool) {
+    fn add_symptoms_of_run(&mut self, plan: &Plan, run: &Run, is_sought: bool) {
         let signs = signs(plan, run);
         if signs.is_empty() {
             return;
@@ -217,8 +218,8 @@ impl Entries {
             run: run.clone(),
         });
         for (at, sign) in signs.iter().enumerate() {
-            let is_first = !signs[..at].iter().any(|earlier| earlier.is_same(sign));
-            self.add(Sighting {
+            let is_first = !signs[..at].iter().any(|earlier| earlier.is_same_symptom(sign));
+            self.add_or_merge_symptom(ObservedSymptom {
                 sign: sign.clone(),
                 is_sought,
                 examples: vec![example.clone()],
@@ -231,18 +232,19 @@ impl Entries {
 
 /// A thread-safe collection of the signs (symptoms such as failures) that runs have shown, kept until the hunt takes them.
 #[derive(Debug, Default)]
-pub struct Log(Mutex<Entries>);
+pub struct Log(Mutex<RunLogEntries>);
 
 impl Log {
-    fn entries(&self) -> MutexGuard<'_, Entries> {
+    fn lock_entries(&self) -> MutexGuard<'_, RunLogEntries> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a run that was just made. `visible` is called only if the run has passed.
-    pub fn add_run(&self, plan: &Plan, run: &Run, visible: impl FnOnce() -> Option<Visible>) {
-        let mut entries = self.entries();
+    /// Logs a run that was just made, with the symptoms that it showed. `visible` gives the results that a test script could observe, and
+    /// is called only if the run has passed.
+    pub fn add_run(&self, plan: &Plan, run: &Run, visible: impl FnOnce() -> Option<ScriptVisibleResult>) {
+        let mut entries = self.lock_entries();
         entries.runs += 1;
-        entries.add_signs(plan, run, false);
+        entries.add_symptoms_of_run(plan, run, false);
         if Outcome::of(run) == Outcome::Exit(0) && !run.records.ended_early {
             let hash = run.records.schedule_hash().unwrap_or(0);
             // The waits of a run that tests a remedy, or that stretches them, are not the program's own.
@@ -251,7 +253,7 @@ impl Log {
                 && third.atomic_region.is_none()
                 && third.min_wait_ns == 0
                 && !plan.extension.fourth.ends_at_missed_signal;
-            let timed_out = long_timeout::after_missed_signal(run)
+            let timed_out = long_timeout::timeout_after_missed_signal(run)
                 .filter(|_| is_usual)
                 .map(|_| Example {
                     plan: plan.clone(),
@@ -261,34 +263,35 @@ impl Log {
             let may_cut_waits = plan.extension.weak.is_some() || plan.extension.second.script.is_some();
             let has_no_timeout =
                 !may_cut_waits && run.records.long_timeouts.is_empty() && is_usual && !has_long_stall(run);
-            entries.passed.merge(Passed {
-                quickest_ns: long_timeout::duration_ns(run).filter(|_| has_no_timeout),
+            entries.passed.merge(PassingRuns {
+                quickest_ns: long_timeout::virtual_duration_ns(run).filter(|_| has_no_timeout),
                 timed_out: Vec::from_iter(timed_out.map(|example| Some(Arc::new(example)))),
-                any: true,
+                has_any: true,
                 with_detection: plan.mode.detects(),
                 visible: Vec::from_iter(visible().map(|visible| (visible, plan.clone(), hash))),
             });
         }
     }
 
-    /// Adds the signs of a run, and marks them as found by a search rather than by a proof or a minimisation.
+    /// Logs the symptoms (such as failures and misuses) of a run, and marks them as found by a search rather than by a proof or a
+    /// minimisation.
     pub fn submit(&self, plan: &Plan, run: &Run) {
-        self.entries().add_signs(plan, run, true);
+        self.lock_entries().add_symptoms_of_run(plan, run, true);
     }
 
-    /// Adds the entries of later runs.
-    pub fn append(&self, later: Entries) {
-        let mut entries = self.entries();
+    /// Appends the entries of another log, whose runs are numbered after those of this log.
+    pub fn append_entries(&self, later: RunLogEntries) {
+        let mut entries = self.lock_entries();
         for mut sighting in later.sightings {
             sighting.first_run += entries.runs;
-            entries.add(sighting);
+            entries.add_or_merge_symptom(sighting);
         }
         entries.runs += later.runs;
         entries.passed.merge(later.passed);
     }
 
     /// Returns the entries of the log, and leaves it empty.
-    pub fn take(&self) -> Entries {
-        std::mem::take(&mut self.entries())
+    pub fn take(&self) -> RunLogEntries {
+        std::mem::take(&mut self.lock_entries())
     }
 }

@@ -9,7 +9,7 @@ use deadheat_model::{ObjectKind, SiteKind};
 use deadheat_wire::record::{LongTimeout, Step, StepKind};
 
 /// The first long timeout of a run that follows a missed signal, and the index of its process.
-pub(super) fn after_missed_signal(run: &Run) -> Option<(usize, LongTimeout)> {
+pub(super) fn timeout_after_missed_signal(run: &Run) -> Option<(usize, LongTimeout)> {
     let mut timeouts = run.records.long_timeouts.iter();
     timeouts
         .find(|of| of.record.has_missed_signal)
@@ -18,32 +18,32 @@ pub(super) fn after_missed_signal(run: &Run) -> Option<(usize, LongTimeout)> {
 
 /// The long timeout at which the runtime ended a run as a deadlock, if it did.
 pub fn at_end(run: &Run) -> Option<LongTimeout> {
-    after_missed_signal(run)
+    timeout_after_missed_signal(run)
         .map(|(_, timeout)| timeout)
         .filter(|timeout| timeout.ends_run)
 }
 
 /// Whether a run was ended at a long timeout although its trace shows no lost wake-up, so that the waiting thread may just be polling.
 pub(crate) fn may_be_polling(run: &Run) -> bool {
-    at_end(run).is_some() && !missed_last_news(run)
+    at_end(run).is_some() && !has_no_change_after_missed_signal(run)
 }
 
 /// The duration of a run in virtual nanoseconds, if its end was recorded.
-pub(super) fn duration_ns(run: &Run) -> Option<u64> {
+pub(super) fn virtual_duration_ns(run: &Run) -> Option<u64> {
     Some(run.records.ended.as_ref()?.virtual_ns)
 }
 
 /// Whether a long timeout after a missed signal has delayed this run, compared with `without_ns`, the duration of a run without one.
-pub fn has_delayed(run: &Run, without_ns: u64) -> bool {
-    let delay = duration_ns(run).unwrap_or(0).saturating_sub(without_ns);
+pub fn is_delayed_by_timeout(run: &Run, without_ns: u64) -> bool {
+    let delay = virtual_duration_ns(run).unwrap_or(0).saturating_sub(without_ns);
     // The two runs also differ by their work.
-    after_missed_signal(run).is_some_and(|(_, timeout)| delay >= timeout.idle_ns / 10 * 9)
+    timeout_after_missed_signal(run).is_some_and(|(_, timeout)| delay >= timeout.idle_ns / 10 * 9)
 }
 
 /// Whether the missed signal in a traced run was the last change that concerned the waiting thread. If another thread changed something
 /// later without signalling, the waiting thread may just be polling for that change.
-fn missed_last_news(run: &Run) -> bool {
-    let Some((process, timeout)) = after_missed_signal(run) else {
+fn has_no_change_after_missed_signal(run: &Run) -> bool {
+    let Some((process, timeout)) = timeout_after_missed_signal(run) else {
         return false;
     };
     let story = Story::of(run, process, 0);
@@ -69,7 +69,7 @@ fn missed_last_news(run: &Run) -> bool {
                 facts.is_none_or(|facts| facts.after > facts.before) && is_used(&steps[..at], step)
             }
             (StepKind::Takes, Some((ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _)), _) => {
-                !begins_wait(&steps[at..])
+                !waits_before_unlocking(&steps[at..])
             }
             _ => false,
         }
@@ -82,7 +82,7 @@ fn missed_last_news(run: &Run) -> bool {
 }
 
 /// Whether the thread that takes a lock in the first of these steps waits on a condition variable before it unlocks.
-fn begins_wait(steps: &[Step]) -> bool {
+fn waits_before_unlocking(steps: &[Step]) -> bool {
     let own = steps.iter().filter(|step| step.thread == steps[0].thread);
     let mut section = own.take_while(|step| step.kind != StepKind::Gives || step.object != steps[0].object);
     section.any(|step| step.kind != StepKind::Gives && matches!(step.object, Some((ObjectKind::Condition, _))))

@@ -1,7 +1,7 @@
 //! The Rust panics in a run's output.
 
 /// Parts of the messages of panics that only pass on the failure of another thread or task.
-const SECONDARY: [&str; 8] = [
+const SECONDARY_PANIC_MARKERS: [&str; 8] = [
     ": Any { .. }",
     "a scoped thread panicked",
     "PoisonError",
@@ -32,7 +32,7 @@ pub fn cause(text: &str) -> Option<String> {
     while all.len() > 1
         && all
             .last()
-            .is_some_and(|last| SECONDARY.iter().any(|part| last.contains(part)))
+            .is_some_and(|last| SECONDARY_PANIC_MARKERS.iter().any(|part| last.contains(part)))
     {
         all.pop();
     }

@@ -13,16 +13,16 @@ use deadheat_wire::plan::{Mode, Plan};
 use deadheat_wire::record::Misuse;
 use std::collections::BTreeSet;
 
-/// The number of stack frames that distinguish two misuses.
-const MISUSE_FRAMES: usize = 4;
+/// The number of innermost stack frames that are compared to decide whether two misuses of synchronisation are the same.
+const STACK_FRAMES_IDENTIFYING_MISUSE: usize = 4;
 
 /// A symptom that a run has shown, such as a failure or a misuse. A hunt must either prove it or dismiss it for a stated reason.
 #[derive(Clone, Debug)]
 pub enum Sign {
-    /// A crash, a failed check, a deadlock, a hang, or a use of a freed block that the baseline runs lack.
-    Failure(BadEnd, Variant),
-    /// A check that failed after a long stall.
-    Stall(BadEnd, Variant),
+    /// A crash, a failed check, a deadlock, a hang, or a use of a freed block that runs under the default schedule do not show.
+    Failure(BadEnd, FailureVariant),
+    /// A check of the program failed after a thread had been delayed for longer than a program has to tolerate.
+    Stall(BadEnd, FailureVariant),
     /// The run was killed, or was stopped long after other runs had ended.
     Overdue,
     /// A detection run saw a block freed twice. Such a run does not quarantine freed blocks, so this is not certain.
@@ -39,13 +39,13 @@ pub enum Sign {
 /// Distinguishes bugs that fail in the same way: deadlocks by where their threads wait, and exit statuses by the check that failed. One bug
 /// can have several variants.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Variant {
+pub struct FailureVariant {
     waits: BTreeSet<Code>,
     check: Option<String>,
 }
 
-impl Variant {
-    fn of(run: &Run, outcome: &Outcome) -> Variant {
+impl FailureVariant {
+    fn of_run(run: &Run, outcome: &Outcome) -> FailureVariant {
         let records = &run.records;
         let deadlock = records.deadlock.iter().map(|stuck| (stuck.process, &stuck.threads));
         // The stack of a thread that spins differs from run to run.
@@ -58,8 +58,8 @@ impl Variant {
             waits.extend(frames.map(|address| code(*address, records, process)));
         }
         let has_no_place = matches!(outcome, Outcome::Exit(_) | Outcome::Check(_));
-        let check = has_no_place.then(|| failed_checks::announced(run).into_iter().next());
-        Variant {
+        let check = has_no_place.then(|| failed_checks::failure_lines(run).into_iter().next());
+        FailureVariant {
             waits,
             check: check.flatten(),
         }
@@ -67,36 +67,40 @@ impl Variant {
 }
 
 impl Sign {
-    /// The sign for one misuse of synchronisation. If no call is at fault, the sign is identified by the call that acquired the object.
+    /// The symptom for one misuse of synchronisation. If no call is at fault, the symptom is identified by the call that acquired the
+    /// object.
     pub fn of_misuse(misuse: &Misuse) -> Sign {
         let stack = match misuse.stack.is_empty() {
             true => &misuse.taken,
             false => &misuse.stack,
         };
-        Sign::Misuse(misuse.kind, stack.iter().take(MISUSE_FRAMES).copied().collect())
+        Sign::Misuse(
+            misuse.kind,
+            stack.iter().take(STACK_FRAMES_IDENTIFYING_MISUSE).copied().collect(),
+        )
     }
 
-    /// Whether two runs end with the same variant of one failure.
+    /// Whether two runs fail in the same way, and also agree in where their threads wait and in the check that failed.
     pub fn is_same_failure(a: &Run, b: &Run) -> bool {
-        let variant = |run: &Run| Variant::of(run, &Outcome::of(run));
+        let variant = |run: &Run| FailureVariant::of_run(run, &Outcome::of(run));
         BadEnd::of(a).same_cause(&BadEnd::of(b)) && variant(a) == variant(b)
     }
 
-    /// How the run failed, if this sign is a failure, with or without a stall.
-    pub fn end(&self) -> Option<&BadEnd> {
+    /// How the run failed, if this symptom is a failure, with or without a long delay of a thread before it.
+    pub fn failure(&self) -> Option<&BadEnd> {
         match self {
             Sign::Failure(end, _) | Sign::Stall(end, _) => Some(end),
             _ => None,
         }
     }
 
-    /// Whether this sign is a misuse that POSIX allows, which is only reported as a note.
-    pub fn is_hazard(&self) -> bool {
+    /// Whether this symptom is a misuse of synchronisation that POSIX allows, which is only reported as a note.
+    pub fn is_permitted_misuse(&self) -> bool {
         matches!(self, Sign::Misuse(kind, _) if kind.is_hazard())
     }
 
     /// Whether two signs are the same symptom, so that one proof covers both.
-    pub fn is_same(&self, other: &Sign) -> bool {
+    pub fn is_same_symptom(&self, other: &Sign) -> bool {
         match (self, other) {
             (Sign::Failure(a, x), Sign::Failure(b, y)) | (Sign::Stall(a, x), Sign::Stall(b, y)) => a.same(b) && x == y,
             (Sign::Overdue, Sign::Overdue) | (Sign::DoubleFree, Sign::DoubleFree) => true,
@@ -129,7 +133,7 @@ pub fn signs(plan: &Plan, run: &Run) -> Vec<Sign> {
         let addresses = records.freed_uses.iter().filter_map(|used| used.stack.first());
         signs.push(Sign::FreedAccesses(addresses.copied().collect()));
     } else if outcome.as_harm().is_some() && !(tests_remedy && matches!(outcome, Outcome::Deadlock | Outcome::Hang)) {
-        let (end, variant) = (BadEnd::of(run), Variant::of(run, &outcome));
+        let (end, variant) = (BadEnd::of(run), FailureVariant::of_run(run, &outcome));
         match is_stalled_failure(run) {
             // A program cannot be expected to meet its deadlines if the plan makes every wait long.
             true if plan.extension.third.min_wait_ns > 0 => {}

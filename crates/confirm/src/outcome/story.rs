@@ -25,10 +25,11 @@ pub struct Story {
     pub switches: Vec<Switch>,
     /// The two events whose reordering makes the finding go away.
     pub swap: Option<Swap>,
-    /// The window in which the preemption causes the failure, if it opens at an object other than the one that the swapped events use.
-    pub window: Option<Window>,
-    /// Whether the run also fails if the preemption comes after the second swapped event. If so, it is not enough to make that event atomic
-    /// with its thread's previous use of the object.
+    /// The range of steps in which the preemption causes the failure, if it begins at another object than the one that the events of `swap`
+    /// use.
+    pub window: Option<VulnerableWindow>,
+    /// Whether the run also fails if the preemption comes after the second of the two events whose order decides the failure. If so, it is
+    /// not enough to make that event atomic with its thread's previous use of the object.
     pub fails_later: bool,
     /// In a stuck run, the threads that make progress if they are woken spuriously. `None` if that was not tried.
     pub ready: Option<Vec<ThreadId>>,
@@ -95,7 +96,8 @@ impl Story {
         }
     }
 
-    /// Whether both swapped steps were delayed by a preemption of their threads, and the thread of the first step was preempted earlier.
+    /// Whether the two steps whose order decides the failure were both delayed by a preemption of their threads, and the thread of the
+    /// first step was preempted earlier.
     pub(crate) fn swaps_pending_steps(&self) -> bool {
         let was_pending = |index: usize| self.time(&self.steps[index]) != 2 * self.steps[index].step;
         (self.swap.as_ref())
@@ -142,7 +144,7 @@ pub struct Swap {
 /// A vulnerable window, as two step indices. The run passes if a thread is preempted before the step `opens`, and fails if it is preempted
 /// after that step.
 #[derive(Clone, Copy, Debug)]
-pub struct Window {
+pub struct VulnerableWindow {
     /// The index of the preempted thread's step that opens the window.
     pub opens: usize,
     /// The index of the other thread's next step that uses the same object as the step `opens`.

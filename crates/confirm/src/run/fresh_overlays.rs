@@ -15,7 +15,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The stack size, in bytes, of the child process that mounts fresh overlays.
-const STACK_SIZE: usize = 64 << 10;
+const MOUNT_CHILD_STACK_BYTES: usize = 64 << 10;
 
 /// The overlay file systems of one fork server, outermost first.
 #[derive(Debug, Default)]
@@ -24,27 +24,27 @@ pub(crate) struct Overlays {
     /// The file system with the upper directories, by its path in the server's namespace.
     base: PathBuf,
     has_user_namespace: bool,
-    all: Vec<Overlay>,
+    all: Vec<MountedOverlay>,
 }
 
 #[derive(Debug)]
-struct Overlay {
+struct MountedOverlay {
     directory: PathBuf,
     upper: File,
-    /// The state of `upper` before the first run.
-    stamp: Stamp,
+    /// The metadata of the overlay's upper directory and of its files before the first run, against which changes are detected.
+    initial_metadata: TreeMetadata,
     /// Whether this is a fresh overlay, mounted on top of the server's first one.
-    is_renewed: bool,
+    is_fresh_mount: bool,
 }
 
 /// The change times and other metadata of a directory and of each file below it. It may list files even before the first run: those of the
 /// input.
-type Stamp = Vec<(PathBuf, [i64; 4], [u64; 3], [u32; 3])>;
+type TreeMetadata = Vec<(PathBuf, [i64; 4], [u64; 3], [u32; 3])>;
 
 /// Reads the metadata of a directory and of the files below it, and stops after `most` entries.
-fn stamp(directory: &File, most: usize) -> io::Result<Stamp> {
+fn read_tree_metadata(directory: &File, most: usize) -> io::Result<TreeMetadata> {
     let top = PathBuf::from(format!("/proc/self/fd/{}/.", directory.as_raw_fd()));
-    let (mut all, mut pending) = (Stamp::new(), vec![top]);
+    let (mut all, mut pending) = (TreeMetadata::new(), vec![top]);
     while let Some(path) = pending.pop().filter(|_| all.len() < most) {
         let is = path.symlink_metadata()?;
         if is.is_dir() && all.len() + 1 < most {
@@ -61,9 +61,9 @@ fn stamp(directory: &File, most: usize) -> io::Result<Stamp> {
     Ok(all)
 }
 
-impl Overlay {
-    fn is_unchanged(&self) -> bool {
-        stamp(&self.upper, self.stamp.len()).is_ok_and(|now| now == self.stamp)
+impl MountedOverlay {
+    fn is_upper_directory_unchanged(&self) -> bool {
+        read_tree_metadata(&self.upper, self.initial_metadata.len()).is_ok_and(|now| now == self.initial_metadata)
     }
 }
 
@@ -84,30 +84,30 @@ impl Overlays {
             all: Vec::new(),
         };
         for (index, directory) in directories.iter().enumerate() {
-            let overlay = overlays.open(directory.clone(), index, false)?;
+            let overlay = overlays.open_overlay(directory.clone(), index, false)?;
             overlays.all.push(overlay);
         }
         Ok(overlays)
     }
 
-    fn open(&self, directory: PathBuf, index: usize, is_renewed: bool) -> io::Result<Overlay> {
+    fn open_overlay(&self, directory: PathBuf, index: usize, is_renewed: bool) -> io::Result<MountedOverlay> {
         let (root, base) = (format!("/proc/{}/root", self.server), &self.base);
         let name = match is_renewed {
             true => format!("t{index}/u"),
             false => format!("u{index}"),
         };
         let upper = File::open(Path::new(&root).join(base.strip_prefix("/").unwrap_or(base)).join(name))?;
-        Ok(Overlay {
+        Ok(MountedOverlay {
             directory,
-            stamp: stamp(&upper, usize::MAX)?,
+            initial_metadata: read_tree_metadata(&upper, usize::MAX)?,
             upper,
-            is_renewed,
+            is_fresh_mount: is_renewed,
         })
     }
 
     /// Whether the next run would see the same files as the first run did.
     pub(crate) fn are_unchanged(&self) -> bool {
-        self.all.iter().all(Overlay::is_unchanged)
+        self.all.iter().all(MountedOverlay::is_upper_directory_unchanged)
     }
 
     /// Whether no file in the overlays was created, changed or removed.
@@ -125,7 +125,10 @@ impl Overlays {
 
     /// Mounts fresh overlays in place of the changed ones and of those nested in them. After an error, the fork server is unusable.
     pub(crate) fn renew(&mut self) -> io::Result<()> {
-        let changed = self.all.iter().filter(|overlay| !overlay.is_unchanged());
+        let changed = self
+            .all
+            .iter()
+            .filter(|overlay| !overlay.is_upper_directory_unchanged());
         let changed: Vec<&Path> = changed.map(|overlay| overlay.directory.as_path()).collect();
         let is_due = |index: &usize| {
             changed
@@ -136,25 +139,28 @@ impl Overlays {
         if due.is_empty() {
             return Ok(());
         }
-        let job = Job {
+        let job = RemountJob {
             entry: Entry::of(self.server)?,
             base: text(self.base.as_os_str())?,
-            room: text(OsStr::new(&format!("mode=0755,size={}m", launch::room() >> 20)))?,
-            mounts: due.iter().map(|index| self.mount(*index)).collect::<io::Result<_>>()?,
+            tmpfs_options: text(OsStr::new(&format!("mode=0755,size={}m", launch::room() >> 20)))?,
+            mounts: due
+                .iter()
+                .map(|index| self.mount_arguments(*index))
+                .collect::<io::Result<_>>()?,
         };
-        job.run_in_child()?;
+        job.remount_in_child_process()?;
         for index in due {
-            self.all[index] = self.open(self.all[index].directory.clone(), index, true)?;
+            self.all[index] = self.open_overlay(self.all[index].directory.clone(), index, true)?;
         }
         Ok(())
     }
 
-    fn mount(&self, index: usize) -> io::Result<Mount> {
+    fn mount_arguments(&self, index: usize) -> io::Result<OverlayMountArguments> {
         let string = |string: String| text(OsStr::new(&string));
         let xattr = launch::overlay_options(self.has_user_namespace);
-        Ok(Mount {
+        Ok(OverlayMountArguments {
             directory: text(self.all[index].directory.as_os_str())?,
-            replaces: self.all[index].is_renewed,
+            replaces: self.all[index].is_fresh_mount,
             lower: string(format!("l{index}"))?,
             memory: string(format!("t{index}"))?,
             upper: string(format!("t{index}/u"))?,
@@ -166,8 +172,8 @@ impl Overlays {
     }
 }
 
-/// The arguments for mounting one fresh overlay. Relative paths start at [`Job::base`].
-struct Mount {
+/// The arguments for mounting one fresh overlay. Relative paths start at [`RemountJob::base`].
+struct OverlayMountArguments {
     directory: CString,
     /// Whether an earlier fresh overlay must be unmounted first.
     replaces: bool,
@@ -180,30 +186,35 @@ struct Mount {
 }
 
 /// The data for the child process that mounts fresh overlays. It is prepared beforehand, because that process must not allocate.
-struct Job {
+struct RemountJob {
     entry: Entry,
     base: CString,
-    room: CString,
-    mounts: Vec<Mount>,
+    tmpfs_options: CString,
+    mounts: Vec<OverlayMountArguments>,
 }
 
-impl Job {
+impl RemountJob {
     /// Mounts the overlays in a child process, because only a single-threaded process can enter a user namespace. The child shares the
     /// tool's memory, so its cost does not grow with the size of that memory.
-    fn run_in_child(&self) -> io::Result<()> {
-        extern "C" fn child(job: *mut c_void) -> i32 {
+    fn remount_in_child_process(&self) -> io::Result<()> {
+        extern "C" fn remount_child_main(job: *mut c_void) -> i32 {
             // SAFETY: the job of the caller, which is suspended until this process exits.
-            let result = unsafe { &*job.cast::<Job>() }.run();
+            let result = unsafe { &*job.cast::<RemountJob>() }.remount_overlays();
             result
                 .err()
                 .map_or(0, |error| error.raw_os_error().unwrap_or(libc::EIO))
         }
-        let mut stack = vec![0u128; STACK_SIZE / size_of::<u128>()];
+        let mut stack = vec![0u128; MOUNT_CHILD_STACK_BYTES / size_of::<u128>()];
         let (top, flags) = (stack.as_mut_ptr_range().end, libc::CLONE_VM | libc::CLONE_VFORK);
         let mut status = 0;
         // SAFETY: the child runs on a stack of its own and only makes system calls.
         unsafe {
-            let pid = libc::clone(child, top.cast(), flags, std::ptr::from_ref(self).cast_mut().cast());
+            let pid = libc::clone(
+                remount_child_main,
+                top.cast(),
+                flags,
+                std::ptr::from_ref(self).cast_mut().cast(),
+            );
             succeeded(pid)?;
             while let Err(error) = succeeded(libc::waitpid(pid, &mut status, libc::__WALL)) {
                 if error.kind() != io::ErrorKind::Interrupted {
@@ -217,7 +228,7 @@ impl Job {
         }
     }
 
-    fn run(&self) -> io::Result<()> {
+    fn remount_overlays(&self) -> io::Result<()> {
         self.entry.enter()?;
         // SAFETY: live C strings, and plain data that `stat` fills.
         unsafe {
@@ -230,7 +241,7 @@ impl Job {
                 let mut lower: libc::stat = std::mem::zeroed();
                 succeeded(libc::stat(mount.lower.as_ptr(), &mut lower))?;
                 libc::mkdir(mount.memory.as_ptr(), 0o755);
-                launch::mount(c"tmpfs", &mount.memory, c"tmpfs", 0, &self.room)?;
+                launch::mount(c"tmpfs", &mount.memory, c"tmpfs", 0, &self.tmpfs_options)?;
                 succeeded(libc::mkdir(mount.upper.as_ptr(), 0o755))?;
                 succeeded(libc::mkdir(mount.work.as_ptr(), 0o755))?;
                 // The merged directory takes its owner and mode from the upper one.

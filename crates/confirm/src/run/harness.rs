@@ -6,8 +6,8 @@
 mod pattern;
 mod tap;
 
-pub use pattern::Pattern;
-pub use tap::{Error as TapError, Tap};
+pub use pattern::CMakeRegex;
+pub use tap::{TapOptions, TapStreamError as TapError};
 
 use crate::run::End;
 use crate::run::oracle::short;
@@ -15,13 +15,13 @@ use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fmt;
 
-/// The environment variable that holds the rules, as JSON.
+/// The environment variable that holds the rules by which a test harness (CTest or Meson) judges a run, as JSON.
 pub const VARIABLE: &str = "DEADHEAT_TEST_RULES";
 
 /// Bazel's variable. It names a file that a test framework creates at its start, and removes at its proper end.
 pub const PREMATURE_EXIT_FILE: &str = "TEST_PREMATURE_EXIT_FILE";
 /// Meson's exit status for an error in a test's setup.
-const HARD_ERROR: i32 = 99;
+const MESON_HARD_ERROR_STATUS: i32 = 99;
 
 /// The rules by which a test harness decides whether a run passes. By default, a run must exit with status 0.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,16 +41,16 @@ pub struct Harness {
     pub required_status: Option<i32>,
     /// Patterns of output by which the test reports that it was skipped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub skip_output: Vec<Pattern>,
+    pub skip_output: Vec<CMakeRegex>,
     /// Patterns of which one must match the output, if there are any. The exit status is then ignored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub pass_output: Vec<Pattern>,
+    pub pass_output: Vec<CMakeRegex>,
     /// Patterns that make the test fail if one matches its output.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub fail_output: Vec<Pattern>,
+    pub fail_output: Vec<CMakeRegex>,
     /// Set if the test's standard output is in the Test Anything Protocol (TAP).
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub tap: Option<Tap>,
+    pub tap: Option<TapOptions>,
     /// Whether a harness may read the test's output as TAP. If so, and the output has a TAP plan, a failed test point is a failure.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_print_tap: bool,
@@ -85,20 +85,20 @@ pub enum Judgement {
     /// The test failed by its exit status or by a signal.
     Failed,
     /// The test failed, although its exit status does not say so.
-    Rejected(Rejection),
+    Rejected(HarnessRejection),
 }
 
 /// Why a run failed, apart from its exit status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Rejection {
+pub enum HarnessRejection {
     /// The test is expected to fail, but passes.
     UnexpectedPass,
     /// The test exits with status 0, but is expected to exit with this status.
     MissingStatus(i32),
     /// The test's output matches none of these required patterns.
-    MissingOutput(Vec<Pattern>),
+    MissingOutput(Vec<CMakeRegex>),
     /// The test's output matches this forbidden pattern.
-    ForbiddenOutput(Pattern),
+    ForbiddenOutput(CMakeRegex),
     /// This line of TAP is a failed test point.
     TestPoint(String),
     /// The test's TAP output is not valid, or aborts the test run with `Bail out!`.
@@ -107,29 +107,31 @@ pub enum Rejection {
     PrematureExit,
 }
 
-impl fmt::Display for Rejection {
+impl fmt::Display for HarnessRejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let quoted = |pattern: &Pattern| format!("`{}`", short(&pattern.source().replace('\n', "\\n")));
+        let quoted = |pattern: &CMakeRegex| format!("`{}`", short(&pattern.source().replace('\n', "\\n")));
         match self {
-            Rejection::UnexpectedPass => f.write_str("the test is expected to fail, but passes"),
-            Rejection::MissingStatus(status) => write!(f, "the test is expected to exit with status {status}, not 0"),
-            Rejection::MissingOutput(patterns) => {
+            HarnessRejection::UnexpectedPass => f.write_str("the test is expected to fail, but passes"),
+            HarnessRejection::MissingStatus(status) => {
+                write!(f, "the test is expected to exit with status {status}, not 0")
+            }
+            HarnessRejection::MissingOutput(patterns) => {
                 let patterns = patterns.iter().map(quoted).collect::<Vec<_>>().join(" or ");
                 write!(f, "the output does not match PASS_REGULAR_EXPRESSION {patterns}")
             }
-            Rejection::ForbiddenOutput(pattern) => {
+            HarnessRejection::ForbiddenOutput(pattern) => {
                 write!(f, "the output matches FAIL_REGULAR_EXPRESSION {}", quoted(pattern))
             }
-            Rejection::TestPoint(line) => write!(f, "the test prints `{}`", short(line)),
-            Rejection::Protocol(error) => error.fmt(f),
-            Rejection::PrematureExit => f.write_str("the test exits before its test framework has finished"),
+            HarnessRejection::TestPoint(line) => write!(f, "the test prints `{}`", short(line)),
+            HarnessRejection::Protocol(error) => error.fmt(f),
+            HarnessRejection::PrematureExit => f.write_str("the test exits before its test framework has finished"),
         }
     }
 }
 
-/// What a run printed.
+/// The standard output and standard error of a run, which the test harness's rules are applied to.
 #[derive(Clone, Copy, Debug)]
-pub struct Printed<'a> {
+pub struct CapturedOutput<'a> {
     /// The run's standard output.
     pub stdout: &'a [u8],
     /// The run's standard error.
@@ -150,8 +152,8 @@ impl Harness {
         serde_json::from_slice(value).ok()
     }
 
-    /// Puts the rules into an environment, unless they are the default.
-    pub fn attach(&self, environment: &mut Vec<(OsString, OsString)>) {
+    /// Stores these test harness rules in an environment variable, unless they are the default.
+    pub fn store_rules_in_environment(&self, environment: &mut Vec<(OsString, OsString)>) {
         environment.retain(|(name, _)| name != VARIABLE);
         if *self != Harness::default() {
             environment.push((VARIABLE.into(), serde_json::to_string(self).unwrap_or_default().into()));
@@ -169,49 +171,56 @@ impl Harness {
             || self.notices_premature_exit
     }
 
-    /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
-    pub fn is_of_whole_command(&self) -> bool {
+    /// Whether these test harness rules apply only to the whole test command, so that the command cannot be split into test cases.
+    pub fn applies_to_whole_command(&self) -> bool {
         self.failure.is_some() || !self.pass_output.is_empty() || self.pass_status.or(self.required_status).is_some()
     }
 
-    /// Judges a run that ended by itself.
-    pub fn judge(&self, end: End, printed: Printed<'_>) -> Judgement {
+    /// Decides by the test harness's rules whether a run passed, failed or was skipped. The run ended by itself and was not killed by the
+    /// tool.
+    pub fn judge_run(&self, end: End, printed: CapturedOutput<'_>) -> Judgement {
         let judgement = match (end, self.tap) {
-            (End::Exit(0), Some(tap)) => tap.judge(printed),
-            (End::Exit(status), None) => self.judge_exit(status, printed),
+            (End::Exit(0), Some(tap)) => tap.judge_tap_output(printed),
+            (End::Exit(status), None) => self.judge_exit_status_and_output(status, printed),
             _ => Judgement::Failed,
         };
         let Some(expected) = self.failure else { return judgement };
         let is_error = match expected {
             ExpectedFailure::Exit => !matches!(end, End::Exit(_)),
-            ExpectedFailure::ExitOrCrash => end == End::Exit(HARD_ERROR) || self.tap.is_some() && end != End::Exit(0),
+            ExpectedFailure::ExitOrCrash => {
+                end == End::Exit(MESON_HARD_ERROR_STATUS) || self.tap.is_some() && end != End::Exit(0)
+            }
         };
         match judgement {
-            Judgement::Passed => Judgement::Rejected(Rejection::UnexpectedPass),
-            Judgement::Skipped | Judgement::Rejected(Rejection::Protocol(_)) => judgement,
+            Judgement::Passed => Judgement::Rejected(HarnessRejection::UnexpectedPass),
+            Judgement::Skipped | Judgement::Rejected(HarnessRejection::Protocol(_)) => judgement,
             _ if is_error => judgement,
             _ => Judgement::Passed,
         }
     }
 
-    fn judge_exit(&self, status: i32, printed: Printed<'_>) -> Judgement {
-        let texts = std::cell::LazyCell::new(|| pattern::texts(printed));
-        let matches = |pattern: &&Pattern| texts.iter().any(|text| pattern.is_match(text));
+    fn judge_exit_status_and_output(&self, status: i32, printed: CapturedOutput<'_>) -> Judgement {
+        let texts = std::cell::LazyCell::new(|| pattern::output_as_ctest_reads_it(printed));
+        let matches = |pattern: &&CMakeRegex| texts.iter().any(|text| pattern.is_match(text));
         let needs_output = !self.pass_output.is_empty();
         if self.required_status == Some(status) {
             Judgement::Passed
         } else if self.skip_status == Some(status) || self.skip_output.iter().any(|pattern| matches(&pattern)) {
             Judgement::Skipped
         } else if let (Some(required), 0) = (self.required_status, status) {
-            Judgement::Rejected(Rejection::MissingStatus(required))
+            Judgement::Rejected(HarnessRejection::MissingStatus(required))
         } else if status != 0 && self.pass_status != Some(status) && !needs_output {
             Judgement::Failed
         } else if let Some(pattern) = self.fail_output.iter().find(matches) {
-            Judgement::Rejected(Rejection::ForbiddenOutput(pattern.clone()))
-        } else if let Some(line) = self.may_print_tap.then(|| tap::failed_point(printed)).flatten() {
-            Judgement::Rejected(Rejection::TestPoint(line))
+            Judgement::Rejected(HarnessRejection::ForbiddenOutput(pattern.clone()))
+        } else if let Some(line) = self
+            .may_print_tap
+            .then(|| tap::first_failed_test_point(printed))
+            .flatten()
+        {
+            Judgement::Rejected(HarnessRejection::TestPoint(line))
         } else if needs_output && printed.is_whole && !self.pass_output.iter().any(|pattern| matches(&pattern)) {
-            Judgement::Rejected(Rejection::MissingOutput(self.pass_output.clone()))
+            Judgement::Rejected(HarnessRejection::MissingOutput(self.pass_output.clone()))
         } else {
             Judgement::Passed
         }
@@ -222,8 +231,8 @@ impl Harness {
 mod tests {
     use super::*;
 
-    pub(super) fn printed(stdout: &str) -> Printed<'_> {
-        Printed {
+    pub(super) fn printed(stdout: &str) -> CapturedOutput<'_> {
+        CapturedOutput {
             stdout: stdout.as_bytes(),
             stderr: b"",
             is_whole: true,
@@ -231,7 +240,7 @@ mod tests {
     }
 
     fn passes(harness: &Harness, end: End, output: &str) -> bool {
-        harness.judge(end, printed(output)) == Judgement::Passed
+        harness.judge_run(end, printed(output)) == Judgement::Passed
     }
 
     #[test]
@@ -246,11 +255,11 @@ mod tests {
         assert!(passes(&ctest, End::Exit(1), "") && passes(&meson, End::Exit(1), ""));
         assert!(!passes(&ctest, abort, "") && passes(&meson, abort, ""));
         assert!(passes(&ctest, End::Exit(99), "") && !passes(&meson, End::Exit(99), ""));
-        assert_eq!(meson.judge(End::Exit(77), printed("")), Judgement::Skipped);
-        let unexpected = Judgement::Rejected(Rejection::UnexpectedPass);
-        assert_eq!(ctest.judge(End::Exit(0), printed("")), unexpected);
+        assert_eq!(meson.judge_run(End::Exit(77), printed("")), Judgement::Skipped);
+        let unexpected = Judgement::Rejected(HarnessRejection::UnexpectedPass);
+        assert_eq!(ctest.judge_run(End::Exit(0), printed("")), unexpected);
         let tap = Harness {
-            tap: Some(Tap::default()),
+            tap: Some(TapOptions::default()),
             ..meson
         };
         assert!(passes(&tap, End::Exit(0), "not ok") && !passes(&tap, End::Exit(1), "not ok"));
@@ -275,9 +284,11 @@ mod tests {
     fn the_stored_form_is_stable() {
         let text = r#"{"failure":"exit-or-crash","skip_status":77,"skip_output":["a"],"pass_output":["b"],"fail_output":["c"],"tap":{"any_order":true}}"#;
         let mut environment = Vec::new();
-        Harness::parse(text.as_bytes()).unwrap().attach(&mut environment);
+        Harness::parse(text.as_bytes())
+            .unwrap()
+            .store_rules_in_environment(&mut environment);
         assert_eq!(environment, [("DEADHEAT_TEST_RULES".into(), text.into())]);
-        Harness::default().attach(&mut environment);
+        Harness::default().store_rules_in_environment(&mut environment);
         assert_eq!(Harness::of(&environment), None);
     }
 }

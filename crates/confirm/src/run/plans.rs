@@ -1,4 +1,5 @@
-//! Plans that several layers build: the baseline plan, and variants of a given plan.
+//! Builds the plans (the runtime's instructions for one run) that several layers need: the plan with the default schedule, and variants of
+//! a given plan.
 
 use crate::run::Run;
 use crate::run::records::Records;
@@ -9,7 +10,7 @@ use deadheat_wire::plan::{Base, Deviation, Mode, Plan, Policy, Scheduling, Searc
 
 /// A run with this many times the scheduling points of the first run wakes its sleeping threads early. A run that takes this many times as
 /// long as earlier runs is stopped.
-pub const RUNAWAY_FACTOR: u32 = 20;
+pub const RUNAWAY_LENGTH_FACTOR: u32 = 20;
 
 /// The plan for runs under the default schedule. Atomics and loop back edges are monitored, so that spin loops yield and loops are counted.
 pub(crate) fn baseline() -> Plan {
@@ -20,16 +21,18 @@ pub(crate) fn baseline() -> Plan {
     Plan::new(Mode::Confirm(watched), Policy::Fifo)
 }
 
-/// A stall limit that lets the scheduler skip at most `ns` of virtual time. Operations take almost no virtual time, for several times as
-/// many steps as the longest of these runs had.
+/// Builds the limit on how long runnable threads may be stalled: the scheduler may skip at most `ns` of virtual time. Operations take
+/// almost no virtual time for several times as many steps as the longest of `runs` had.
 pub(crate) fn stall_limit(ns: u64, runs: &[&Run]) -> StallLimit {
-    const FACTOR: u64 = 16;
-    const LEAST_STEPS: u64 = 1 << 12;
+    const NEAR_ZERO_TIME_STEPS_FACTOR: u64 = 16;
+    const MIN_BASELINE_STEPS: u64 = 1 << 12;
     let ends = runs
         .iter()
         .flat_map(|run| run.records.ended.iter().chain(&run.records.children));
     let steps = ends.map(|end| end.steps).max().unwrap_or(0);
-    let fast_steps = steps.max(LEAST_STEPS).saturating_mul(FACTOR);
+    let fast_steps = steps
+        .max(MIN_BASELINE_STEPS)
+        .saturating_mul(NEAR_ZERO_TIME_STEPS_FACTOR);
     StallLimit { ns, fast_steps }
 }
 
@@ -65,11 +68,11 @@ pub(crate) fn with(plan: &Plan, kept: &[Deviation]) -> Plan {
 /// Converts recorded thread switches to deviations, which identify a switch by the descheduled thread and its own count of scheduling
 /// points.
 pub(crate) fn deviations(switches: &[Switch]) -> Vec<Deviation> {
-    switches.iter().map(deviation).collect()
+    switches.iter().map(deviation_from_switch).collect()
 }
 
 /// Converts a recorded thread switch to a deviation, which identifies it by the descheduled thread and its own count of scheduling points.
-pub(crate) fn deviation(switch: &Switch) -> Deviation {
+pub(crate) fn deviation_from_switch(switch: &Switch) -> Deviation {
     Deviation {
         process: switch.process,
         of: switch.of,
@@ -112,18 +115,20 @@ pub fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
     }
 }
 
-/// Whether a run has had at least `RUNAWAY_FACTOR` times the scheduling points of the baseline run, as given in its plan.
+/// Whether a run has had at least `RUNAWAY_LENGTH_FACTOR` times as many scheduling points as a run under the default schedule, whose count is in
+/// `plan`.
 pub fn is_runaway(plan: &Plan, run: &Run) -> bool {
-    /// The baseline counts as at least this many steps, because spin loops alone can make a short run many times longer.
-    const LEAST_STEPS: u64 = 1 << 10;
+    /// The run under the default schedule counts as at least this many steps, because spin loops alone can make a short run many times
+    /// longer.
+    const MIN_BASELINE_STEPS: u64 = 1 << 10;
     let Ending::Measured { steps, .. } = plan.extension.ending else {
         return false;
     };
-    run.records.steps / u64::from(RUNAWAY_FACTOR) >= steps.max(LEAST_STEPS)
+    run.records.steps / u64::from(RUNAWAY_LENGTH_FACTOR) >= steps.max(MIN_BASELINE_STEPS)
 }
 
 /// The plan that follows the recorded switches of a run, and then goes on under the default schedule, in which no thread starves.
-pub(crate) fn continued_fairly(plan: &Plan, run: &Run) -> Plan {
+pub(crate) fn replay_then_default_schedule(plan: &Plan, run: &Run) -> Plan {
     let mut switches = run.records.switches.to_vec();
     // A replay falls back to the default schedule at a switch to a thread that does not exist.
     let end = switches.last().map(|last| Switch {

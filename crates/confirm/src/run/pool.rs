@@ -1,6 +1,6 @@
-//! The idle fork servers of a suite, which its tests share.
+//! A pool of idle fork servers, which the tests of a suite share.
 //!
-//! Whether a run finds a server changes only its cost.
+//! Whether a run finds an idle server changes only the cost of the run, never its result.
 
 use crate::run::command::Shape;
 use crate::run::isolation::Isolation;
@@ -12,20 +12,20 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The maximum number of idle fork servers. Each holds its patched code in memory, and perhaps a copy of the working directory.
-const MAX_IDLE: usize = 32;
+const MAX_IDLE_FORK_SERVERS: usize = 32;
 /// An idle fork server holds a few file descriptors, so at most one is kept for every this many descriptors that the tool may open.
 const DESCRIPTORS_PER_SERVER: u64 = 32;
 
-static FILE_CHANGES: AtomicU64 = AtomicU64::new(0);
+static FILE_CHANGE_GENERATION: AtomicU64 = AtomicU64::new(0);
 
 /// Announces that the real files may have changed. Overlays and working copies that exist already would not show that, so
 /// their servers are not used again.
 pub fn files_changed() {
-    FILE_CHANGES.fetch_add(1, SeqCst);
+    FILE_CHANGE_GENERATION.fetch_add(1, SeqCst);
 }
 
 /// The number of idle fork servers to keep: `wanted`, or fewer if the limit on open files requires it.
-pub(crate) fn idle_limit(wanted: usize) -> usize {
+pub(crate) fn max_idle_servers(wanted: usize) -> usize {
     let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     descriptors.map_or(wanted, |most| wanted.min((most / DESCRIPTORS_PER_SERVER) as usize))
 }
@@ -38,33 +38,34 @@ pub(crate) struct Kind {
     pub directory: PathBuf,
     pub isolation: Isolation,
     pub shape: Shape,
-    /// The files that an explored input replaces.
+    /// The input files whose contents are replaced by an input that symbolic exploration has generated.
     pub replaced: Vec<(Vec<u8>, Vec<u8>)>,
     /// The value of [`file_changes`] before the server was started.
     pub file_changes: u64,
 }
 
-/// How often [`files_changed`] was called.
+/// The number of times that the real files may have changed, as announced by [`files_changed`]. A fork server from an earlier count is
+/// stale.
 pub(crate) fn file_changes() -> u64 {
-    FILE_CHANGES.load(SeqCst)
+    FILE_CHANGE_GENERATION.load(SeqCst)
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Pool {
+pub(crate) struct ForkServerPool {
     /// The idle fork servers, with the most recently used first.
     idle: Mutex<VecDeque<(Kind, Server)>>,
     started: AtomicU64,
 }
 
-impl Pool {
-    fn idle(&self) -> MutexGuard<'_, VecDeque<(Kind, Server)>> {
+impl ForkServerPool {
+    fn lock_idle_servers(&self) -> MutexGuard<'_, VecDeque<(Kind, Server)>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes an idle fork server of this kind that `suits` accepts. Prefers one whose worker last ran the command of the stage numbered
-    /// `stage`.
+    /// Takes an idle fork server of this kind that `suits` accepts. Prefers one whose worker process last ran the same test command, which
+    /// the id `stage` identifies.
     pub(crate) fn take(&self, kind: &Kind, stage: u64, suits: impl Fn(&Server) -> bool) -> Option<Server> {
-        let mut idle = self.idle();
+        let mut idle = self.lock_idle_servers();
         let has_served = |server: &Server| server.worker.as_ref().is_some_and(|(worker, _)| worker.stage == stage);
         let at = idle
             .iter()
@@ -75,8 +76,8 @@ impl Pool {
 
     /// Keeps a fork server for further runs. If the pool is full, the server that has been idle longest is ended.
     pub(crate) fn put(&self, kind: Kind, server: Server) {
-        let most = idle_limit(MAX_IDLE);
-        let mut idle = self.idle();
+        let most = max_idle_servers(MAX_IDLE_FORK_SERVERS);
+        let mut idle = self.lock_idle_servers();
         idle.push_front((kind, server));
         let ended = (idle.len() > most).then(|| idle.pop_back());
         // Other threads need not wait for its end.
@@ -84,13 +85,13 @@ impl Pool {
         drop(ended);
     }
 
-    /// Counts a server that is started.
+    /// Adds one to the count of fork servers that were started.
     pub(crate) fn note_start(&self) {
         self.started.fetch_add(1, SeqCst);
     }
 
     /// The number of fork servers that were started so far.
-    pub(crate) fn started(&self) -> u64 {
+    pub(crate) fn started_server_count(&self) -> u64 {
         self.started.load(SeqCst)
     }
 }

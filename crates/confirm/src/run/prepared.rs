@@ -1,4 +1,4 @@
-//! What the tool has prepared for a run.
+//! The directories, output files and environment that the tool sets up before it starts a run.
 
 use crate::run::output::Growing;
 use crate::run::scratch::RunDirectory;
@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::PathBuf;
 
-/// The files of a run, and its environment.
+/// The directories, output files and environment that were set up for one run before it starts.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     /// The instrumented modules that are known when the run begins.
@@ -22,7 +22,7 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// The standard output and the standard error.
+    /// The files that capture the run's standard output and standard error, which grow while it runs.
     pub(crate) fn outputs(&self) -> [Growing<'_>; 2] {
         [&self.stdout, &self.stderr].map(Growing::new)
     }

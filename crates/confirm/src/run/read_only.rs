@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// How the directories were made read-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Restriction {
+pub enum ReadOnlyMechanism {
     /// They are read-only mounts.
     Mounts,
     /// Landlock forbids writes to them, and new entries in their ancestors.
@@ -24,18 +24,19 @@ pub enum Restriction {
 
 /// Forbids writes to the files and directories `read_only`, except below those in `writable`. All paths are canonical. The
 /// process must have only one thread.
-pub fn restrict(read_only: &[PathBuf], writable: &[PathBuf]) -> Restriction {
-    let has_namespace = enter_namespace(false).is_ok() || has_user_namespaces() && enter_namespace(true).is_ok();
+pub fn make_paths_read_only(read_only: &[PathBuf], writable: &[PathBuf]) -> ReadOnlyMechanism {
+    let has_namespace =
+        enter_mount_namespace(false).is_ok() || has_user_namespaces() && enter_mount_namespace(true).is_ok();
     if has_namespace && mount_read_only(read_only, writable).is_ok() {
-        Restriction::Mounts
-    } else if forbid_writes(read_only, writable).is_ok() {
-        Restriction::Landlock
+        ReadOnlyMechanism::Mounts
+    } else if forbid_writes_with_landlock(read_only, writable).is_ok() {
+        ReadOnlyMechanism::Landlock
     } else {
-        Restriction::Unavailable
+        ReadOnlyMechanism::Unavailable
     }
 }
 
-fn succeeded(result: i64) -> io::Result<()> {
+fn check_syscall_result(result: i64) -> io::Result<()> {
     if result < 0 {
         Err(io::Error::last_os_error())
     } else {
@@ -46,14 +47,16 @@ fn succeeded(result: i64) -> io::Result<()> {
 fn mount(source: &CStr, target: &CStr, flags: libc::c_ulong) -> io::Result<()> {
     let nothing = std::ptr::null();
     // SAFETY: both strings end in a NUL, and these flags need no type and no data.
-    succeeded(unsafe { libc::mount(source.as_ptr(), target.as_ptr(), nothing, flags, nothing.cast()) }.into())
+    check_syscall_result(
+        unsafe { libc::mount(source.as_ptr(), target.as_ptr(), nothing, flags, nothing.cast()) }.into(),
+    )
 }
 
-fn enter_namespace(as_user: bool) -> io::Result<()> {
+fn enter_mount_namespace(as_user: bool) -> io::Result<()> {
     let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
     let flags = libc::CLONE_NEWNS | if as_user { libc::CLONE_NEWUSER } else { 0 };
     // SAFETY: the call has no pointers, and no other thread shares what it separates.
-    succeeded(unsafe { libc::unshare(flags) }.into())?;
+    check_syscall_result(unsafe { libc::unshare(flags) }.into())?;
     if as_user {
         std::fs::write("/proc/self/setgroups", "deny")?;
         std::fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
@@ -69,7 +72,7 @@ fn has_user_namespaces() -> bool {
     // SAFETY: the process has one thread, so its child may run any code.
     unsafe {
         match libc::fork() {
-            0 => libc::_exit(enter_namespace(true).is_err().into()),
+            0 => libc::_exit(enter_mount_namespace(true).is_err().into()),
             child => child > 0 && libc::waitpid(child, &mut status, 0) == child && status == 0,
         }
     }
@@ -88,7 +91,7 @@ fn mount_read_only(read_only: &[PathBuf], writable: &[PathBuf]) -> io::Result<()
         // This is the kernel's `struct mount_attr`, without a propagation type and a user namespace.
         let attributes: [u64; 4] = [set, clear, 0, 0];
         // SAFETY: the path ends in a NUL, and the structure has the size that is passed.
-        succeeded(unsafe {
+        check_syscall_result(unsafe {
             let (path, size) = (path.as_ptr(), size_of_val(&attributes));
             libc::syscall(
                 libc::SYS_mount_setattr,
@@ -104,7 +107,7 @@ fn mount_read_only(read_only: &[PathBuf], writable: &[PathBuf]) -> io::Result<()
     std::env::set_current_dir(std::env::current_dir()?)
 }
 
-fn forbid_writes(read_only: &[PathBuf], writable: &[PathBuf]) -> Result<(), landlock::RulesetError> {
+fn forbid_writes_with_landlock(read_only: &[PathBuf], writable: &[PathBuf]) -> Result<(), landlock::RulesetError> {
     let ancestors = BTreeSet::from_iter(read_only.iter().flat_map(|path| path.ancestors().skip(1)));
     let entries = ancestors
         .iter()

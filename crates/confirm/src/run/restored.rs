@@ -13,7 +13,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// The access and modification time of a restored file. The virtual clock starts a little later.
-const TIME: libc::timespec = libc::timespec {
+const RESTORED_FILE_TIME: libc::timespec = libc::timespec {
     tv_sec: 1_699_999_000,
     tv_nsec: 0,
 };
@@ -36,8 +36,9 @@ pub enum Kind {
     Link,
 }
 
-/// Encodes a path and a kind of file as the name of an entry. `path` is absolute, or relative to the working directory.
-pub fn name(path: &Path, kind: Kind) -> Vec<u8> {
+/// Encodes a path and a kind of file into the name under which a file to restore is stored. `path` is absolute, or relative to the working
+/// directory.
+pub fn encode_entry_name(path: &Path, kind: Kind) -> Vec<u8> {
     let tag = match kind {
         Kind::Replacement => String::new(),
         Kind::Absent => "\0a".into(),
@@ -48,7 +49,7 @@ pub fn name(path: &Path, kind: Kind) -> Vec<u8> {
     [path.as_os_str().as_bytes(), tag.as_bytes()].concat()
 }
 
-/// The path and the kind in the name of an entry.
+/// Decodes the path and the kind of file from the name under which a file to restore is stored.
 pub fn parse(name: &[u8]) -> (&Path, Kind) {
     let mut parts = name.splitn(2, |byte| *byte == 0);
     let path = Path::new(OsStr::from_bytes(parts.next().unwrap_or_default()));
@@ -95,12 +96,12 @@ pub(super) struct Restoration {
     times: [libc::timespec; 2],
 }
 
-fn list_below(directory: &Path, name: &Path, all: &mut Vec<CString>) -> io::Result<()> {
+fn list_descendants_deepest_first(directory: &Path, name: &Path, all: &mut Vec<CString>) -> io::Result<()> {
     if directory.symlink_metadata().is_ok_and(|file| file.is_dir()) {
         for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
             let name = name.join(entry.file_name());
-            list_below(&entry.path(), &name, all)?;
+            list_descendants_deepest_first(&entry.path(), &name, all)?;
             all.push(text(name.as_os_str())?);
         }
     }
@@ -116,7 +117,7 @@ impl Restoration {
             kind,
             contents: contents.clone(),
             mode: 0o755,
-            times: [TIME; 2],
+            times: [RESTORED_FILE_TIME; 2],
         };
         match kind {
             Kind::Replacement => {
@@ -130,17 +131,18 @@ impl Restoration {
             Kind::Absent | Kind::Directory => {}
         }
         if kind != Kind::Directory {
-            list_below(&directory.join(path), path, &mut restoration.below)?;
+            list_descendants_deepest_first(&directory.join(path), path, &mut restoration.below)?;
         }
         Ok(restoration)
     }
 
-    /// Whether the entry's path is absolute. Such an entry is restored first, since it may be the working directory.
+    /// Whether the file to restore has an absolute path. Such a file is restored first, since it may be the working directory.
     pub fn is_absolute(&self) -> bool {
         self.path.as_bytes().starts_with(b"/")
     }
 
-    /// Puts the entry in place of whatever is at its path. Only makes system calls, so it is safe after a fork.
+    /// Creates the restored file, directory or link in place of whatever is at its path. Only makes system calls, so it is safe after a
+    /// fork.
     pub fn put(&self) -> io::Result<()> {
         let path = self.path.as_ptr();
         // SAFETY: live C strings; the contents of a link end in a NUL.
@@ -157,12 +159,12 @@ impl Restoration {
                     _ => Ok(()),
                 },
                 Kind::Link => succeeded(libc::symlink(self.contents.as_ptr().cast(), path)),
-                Kind::Replacement | Kind::File(_) => self.write(),
+                Kind::Replacement | Kind::File(_) => self.write_restored_file(),
             }
         }
     }
 
-    fn write(&self) -> io::Result<()> {
+    fn write_restored_file(&self) -> io::Result<()> {
         // SAFETY: live C strings and buffers; the descriptor is this child's own.
         unsafe {
             let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_EXCL | libc::O_CLOEXEC;
@@ -196,7 +198,10 @@ mod tests {
             Kind::File(0o640),
             Kind::Link,
         ] {
-            assert_eq!(parse(&name(Path::new("a/b c"), kind)), (Path::new("a/b c"), kind));
+            assert_eq!(
+                parse(&encode_entry_name(Path::new("a/b c"), kind)),
+                (Path::new("a/b c"), kind)
+            );
         }
     }
 

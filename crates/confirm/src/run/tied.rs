@@ -1,4 +1,4 @@
-//! Processes and directories that must not outlive the tool.
+//! Ends child processes and removes temporary directories when deadheat exits or is killed.
 #![allow(unsafe_code)]
 
 use super::processes;
@@ -8,10 +8,10 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// The time that a command has to end by itself after SIGTERM.
-const GRACE: Duration = Duration::from_secs(1);
+const SIGTERM_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// A shell script that waits for the end of its input, and then removes the directory `$1`. A second attempt removes what dying processes
 /// have written meanwhile.
-const REMOVE: &str = r#"read line; rm -rf "$1"; sleep 1; rm -rf "$1""#;
+const REMOVE_DIRECTORY_SCRIPT: &str = r#"read line; rm -rf "$1"; sleep 1; rm -rf "$1""#;
 
 /// A process that removes a directory if the tool is killed before this is dropped.
 #[derive(Debug)]
@@ -22,7 +22,10 @@ impl Janitor {
     pub fn of(directory: &Path) -> Janitor {
         let start = |directory| {
             let mut shell = Command::new("/bin/sh");
-            shell.args(["-c", REMOVE, "sh"]).arg(directory).current_dir("/");
+            shell
+                .args(["-c", REMOVE_DIRECTORY_SCRIPT, "sh"])
+                .arg(directory)
+                .current_dir("/");
             shell.env_clear().env("PATH", "/usr/bin:/bin").process_group(0);
             shell
                 .stdin(Stdio::piped())
@@ -45,19 +48,19 @@ impl Drop for Janitor {
 
 /// Makes the command start below a supervisor process, which kills all its descendants if the starting thread ends first. That thread must
 /// wait for the supervisor. Daemons stay alive if the command exits by itself.
-pub fn supervised(command: &mut Command) -> &mut Command {
+pub fn run_under_supervisor(command: &mut Command) -> &mut Command {
     // SAFETY: only system calls on plain values, which are safe between fork and exec.
     unsafe { command.pre_exec(|| processes::supervise(true)) }
 }
 
-/// Ends a [`supervised`] command and all that descends from it.
-pub fn end(supervisor: &mut Child) -> std::io::Result<()> {
+/// Ends a [`run_under_supervisor`] command and all that descends from it.
+pub fn terminate_supervised_command(supervisor: &mut Child) -> std::io::Result<()> {
     let (begun, id) = (Instant::now(), supervisor.id());
     // While it is stopped, it cannot exit with the command and leave the other processes without a parent.
     processes::signal(id, libc::SIGSTOP);
     processes::end(id, libc::SIGTERM);
     let is_alive = |process: &u32| Path::new(&format!("/proc/{process}/cwd")).exists();
-    while begun.elapsed() < GRACE && processes::descendants(id).iter().any(is_alive) {
+    while begun.elapsed() < SIGTERM_GRACE_PERIOD && processes::descendants(id).iter().any(is_alive) {
         std::thread::sleep(Duration::from_millis(5));
     }
     processes::signal(id, processes::TOOL_ENDED);
@@ -65,13 +68,13 @@ pub fn end(supervisor: &mut Child) -> std::io::Result<()> {
     supervisor.wait().map(drop)
 }
 
-/// Whether a process belongs to a [`supervised`] command, and has not ended.
-pub fn is_running(supervisor: u32, process: u32) -> bool {
+/// Whether a process belongs to a [`run_under_supervisor`] command, and has not ended.
+pub fn is_running_under_supervisor(supervisor: u32, process: u32) -> bool {
     processes::descendants(supervisor).contains(&process) && Path::new(&format!("/proc/{process}/cwd")).exists()
 }
 
 /// Kills a process and all that descends from it.
-pub fn kill(process: u32) {
+pub fn kill_process_tree(process: u32) {
     processes::signal(process, libc::SIGSTOP);
     let descendants = processes::descendants(process);
     for doomed in descendants.into_iter().chain([process]) {
@@ -94,9 +97,9 @@ pub fn tie_to_this_thread(command: &mut Command) -> &mut Command {
     }
 }
 
-/// Gives the command's process this soft limit of `RLIMIT_LOCKS`, if the hard limit allows it
-/// ([`deadheat_wire::invocation::Mark`]).
-pub fn mark(command: &mut Command, limit: u64) -> &mut Command {
+/// Marks the command's process by giving it this soft limit of `RLIMIT_LOCKS`, if the hard limit allows it. Descendants inherit the limit,
+/// and the runtime reads it as a [`deadheat_wire::invocation::Mark`].
+pub fn set_soft_rlimit_locks(command: &mut Command, limit: u64) -> &mut Command {
     // SAFETY: only system calls on a buffer of ours, which are safe between fork and exec.
     unsafe {
         command.pre_exec(move || {

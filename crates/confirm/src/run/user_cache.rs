@@ -1,4 +1,4 @@
-//! The user's cache, and the part of it that tells the runtime where to rewrite prebuilt libraries.
+//! The user's cache directory for deadheat. One part of it records which instructions of prebuilt libraries the runtime must rewrite.
 
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
 use std::borrow::Cow;
@@ -15,20 +15,22 @@ pub fn directory() -> io::Result<PathBuf> {
     std::path::absolute(directory.ok_or_else(|| io::Error::other("no directory for a cache: set DEADHEAT_CACHE"))?)
 }
 
-/// The directory in the cache that has one directory for each private build.
-pub const BUILDS: &str = "builds";
-/// The subdirectory of each private build's directory that stands for the root of the file system.
-pub const BUILD_ROOT: &str = "root";
+/// The directory in the cache that has one subdirectory for each private build: an instrumented build made outside the user's project.
+pub const PRIVATE_BUILDS_DIRECTORY: &str = "builds";
+/// The subdirectory that stands for the root of the file system in a private build (an instrumented build of a project's copy in the
+/// cache).
+pub const PRIVATE_BUILD_ROOT: &str = "root";
 
-/// Replaces the paths of copies in a private build by the paths of the user's original files, throughout a text.
+/// Throughout a text, replaces the paths of files that were copied into the cache for an instrumented build by the paths of the user's
+/// originals.
 pub fn with_original_paths(text: Cow<'_, str>) -> Cow<'_, str> {
-    static START: LazyLock<Option<String>> = LazyLock::new(|| {
+    static BUILDS_PATH_PREFIX: LazyLock<Option<String>> = LazyLock::new(|| {
         Some(format!(
-            "{}/{BUILDS}/",
+            "{}/{PRIVATE_BUILDS_DIRECTORY}/",
             directory().ok()?.canonicalize().ok()?.to_str()?
         ))
     });
-    let Some(start) = START.as_deref().filter(|start| text.contains(start)) else {
+    let Some(start) = BUILDS_PATH_PREFIX.as_deref().filter(|start| text.contains(start)) else {
         return text;
     };
     let mut parts = text.split(start);
@@ -36,7 +38,7 @@ pub fn with_original_paths(text: Cow<'_, str>) -> Cow<'_, str> {
     for part in parts {
         match part
             .split_once('/')
-            .and_then(|(_build, rest)| rest.strip_prefix(BUILD_ROOT))
+            .and_then(|(_build, rest)| rest.strip_prefix(PRIVATE_BUILD_ROOT))
         {
             Some(path) => original += path,
             None => original.extend([start, part]),

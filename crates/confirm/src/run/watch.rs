@@ -13,34 +13,34 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
 /// The maximum number of directories that are watched at once: half of the kernel's lowest default limit.
-const MAX_DIRECTORIES: usize = 4096;
-const CHANGES: WatchFlags = WatchFlags::ALL_EVENTS
+const MAX_WATCHED_DIRECTORIES: usize = 4096;
+const MODIFICATION_EVENTS: WatchFlags = WatchFlags::ALL_EVENTS
     .difference(WatchFlags::ACCESS)
     .difference(WatchFlags::OPEN)
     .difference(WatchFlags::CLOSE_NOWRITE);
 
-struct Instance {
+struct SharedInotify {
     fd: OwnedFd,
     /// The watch descriptors that have had no event.
     unchanged: HashSet<i32>,
 }
 
-impl Instance {
-    fn get() -> io::Result<MutexGuard<'static, Instance>> {
-        static INSTANCE: LazyLock<Result<Mutex<Instance>, Errno>> = LazyLock::new(|| {
+impl SharedInotify {
+    fn lock_shared_instance() -> io::Result<MutexGuard<'static, SharedInotify>> {
+        static SHARED_INOTIFY: LazyLock<Result<Mutex<SharedInotify>, Errno>> = LazyLock::new(|| {
             let fd = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
             let unchanged = HashSet::new();
-            Ok(Mutex::new(Instance { fd, unchanged }))
+            Ok(Mutex::new(SharedInotify { fd, unchanged }))
         });
-        let instance = INSTANCE.as_ref().map_err(|error| *error)?;
+        let instance = SHARED_INOTIFY.as_ref().map_err(|error| *error)?;
         Ok(instance.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn add(&mut self, directory: &Path) -> io::Result<i32> {
-        if self.unchanged.len() >= MAX_DIRECTORIES {
+    fn watch_directory(&mut self, directory: &Path) -> io::Result<i32> {
+        if self.unchanged.len() >= MAX_WATCHED_DIRECTORIES {
             return Err(io::ErrorKind::QuotaExceeded.into());
         }
-        let watch = inotify::add_watch(&self.fd, directory, CHANGES | WatchFlags::ONESHOT)?;
+        let watch = inotify::add_watch(&self.fd, directory, MODIFICATION_EVENTS | WatchFlags::ONESHOT)?;
         self.unchanged.insert(watch);
         Ok(watch)
     }
@@ -68,7 +68,9 @@ impl Watch {
     pub(crate) fn new(root: &Path) -> io::Result<Watch> {
         let (mut watch, mut pending) = (Watch(Vec::new()), vec![root.to_path_buf()]);
         while let Some(directory) = pending.pop() {
-            watch.0.push(Instance::get()?.add(&directory)?);
+            watch
+                .0
+                .push(SharedInotify::lock_shared_instance()?.watch_directory(&directory)?);
             for entry in fs::read_dir(directory)? {
                 let entry = entry?;
                 pending.extend(entry.file_type()?.is_dir().then(|| entry.path()));
@@ -80,7 +82,7 @@ impl Watch {
     /// Whether nothing in the tree has changed since the watch began. A file that was opened for writing counts as changed once it is
     /// closed.
     pub(crate) fn is_unchanged(&self) -> bool {
-        Instance::get().is_ok_and(|mut instance| {
+        SharedInotify::lock_shared_instance().is_ok_and(|mut instance| {
             instance.read_events();
             self.0.iter().all(|watch| instance.unchanged.contains(watch))
         })
@@ -89,7 +91,9 @@ impl Watch {
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        let Ok(mut instance) = Instance::get() else { return };
+        let Ok(mut instance) = SharedInotify::lock_shared_instance() else {
+            return;
+        };
         for watch in &self.0 {
             instance.unchanged.remove(watch);
             // The kernel has removed those that had an event.

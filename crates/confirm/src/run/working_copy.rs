@@ -14,17 +14,17 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// Once this many symbolic links exist in the copied ancestors, further ancestors get none: each link is made and removed in every run.
-const MAX_LINKS: usize = 256;
+const MAX_ANCESTOR_SYMLINKS: usize = 256;
 
-/// The maximum number of bytes that are copied for each run. `MAX_ENTRIES` limits the number of directory entries.
-const MAX_BYTES: u64 = 64 << 20;
-/// Up to this size a whole copy takes no longer than a short run.
-const SMALL_BYTES: u64 = 4 << 20;
-const MAX_ENTRIES: usize = 5_000;
-/// The number of entries that are copied from a working directory that exceeds `MAX_BYTES` or `MAX_ENTRIES`.
-const TOP_ENTRIES: usize = 500;
+/// The maximum number of bytes that are copied for each run. `MAX_COPIED_ENTRIES` limits the number of directory entries.
+const MAX_COPIED_BYTES: u64 = 64 << 20;
+/// Up to this size in bytes, copying the whole working directory takes no longer than a short run.
+const MAX_CHEAP_COPY_BYTES: u64 = 4 << 20;
+const MAX_COPIED_ENTRIES: usize = 5_000;
+/// The number of entries that are copied from a working directory that exceeds `MAX_COPIED_BYTES` or `MAX_COPIED_ENTRIES`.
+const MAX_PARTIAL_COPY_ENTRIES: usize = 500;
 /// The name of deadheat's store directory, which is not copied because no run needs it.
-const STORE: &str = ".deadheat";
+const STORE_DIRECTORY_NAME: &str = ".deadheat";
 /// Directories of version control and of build systems. Others are known by their `CACHEDIR.TAG`, as cargo's `target` is.
 const GENERATED_DIRECTORIES: [&str; 4] = [".git", "CMakeFiles", "_deps", "meson-private"];
 /// How executables, shared libraries, object files and archives begin.
@@ -42,14 +42,14 @@ pub enum Copied {
 }
 
 /// The number of entries and bytes that may still be added to a copy of the working directory.
-struct Room {
+struct CopyBudget {
     entries: usize,
     bytes: u64,
 }
 
-impl Room {
+impl CopyBudget {
     /// Reserves capacity for a file's contents, or for the entries of a directory. Returns false if there is not enough left.
-    fn take(&mut self, entry: &DirEntry) -> io::Result<bool> {
+    fn try_reserve(&mut self, entry: &DirEntry) -> io::Result<bool> {
         let metadata = entry.metadata()?;
         let needed = match metadata.is_dir() {
             true => fs::read_dir(entry.path())
@@ -70,31 +70,33 @@ impl Copied {
         let is_linked = |path: &Path| path != directory && path.starts_with(directory) && is_build_output(path);
         let named = |argument: &OsString| directory.join(argument).ancestors().any(is_linked);
         let whole_up_to = if arguments.iter().any(named) {
-            MAX_BYTES
+            MAX_COPIED_BYTES
         } else {
-            SMALL_BYTES
+            MAX_CHEAP_COPY_BYTES
         };
         let choices = [
             (Copied::Everything, whole_up_to),
-            (Copied::AllButBuildOutput, MAX_BYTES),
+            (Copied::AllButBuildOutput, MAX_COPIED_BYTES),
         ];
-        let fitting = choices.into_iter().find(|(copied, most)| copied.fits(directory, *most));
+        let fitting = choices
+            .into_iter()
+            .find(|(copied, most)| copied.fits_copy_limits(directory, *most));
         fitting.map_or(Copied::Top, |(copied, _)| copied)
     }
 
-    fn fits(self, directory: &Path, most: u64) -> bool {
+    fn fits_copy_limits(self, directory: &Path, most: u64) -> bool {
         let (mut bytes, mut entries, mut pending) = (0, 0, vec![directory.to_path_buf()]);
         while let Some(next) = pending.pop() {
             let Ok(list) = fs::read_dir(next) else {
                 return false;
             };
-            for entry in list.flatten().filter(|entry| entry.file_name() != STORE) {
+            for entry in list.flatten().filter(|entry| entry.file_name() != STORE_DIRECTORY_NAME) {
                 entries += 1;
-                if let Some(metadata) = entry.metadata().ok().filter(|_| !self.links(&entry)) {
+                if let Some(metadata) = entry.metadata().ok().filter(|_| !self.should_link_build_output(&entry)) {
                     bytes += metadata.len();
                     pending.extend(metadata.is_dir().then(|| entry.path()));
                 }
-                if entries > MAX_ENTRIES || bytes > most {
+                if entries > MAX_COPIED_ENTRIES || bytes > most {
                     return false;
                 }
             }
@@ -102,67 +104,67 @@ impl Copied {
         true
     }
 
-    fn links(self, entry: &DirEntry) -> bool {
+    fn should_link_build_output(self, entry: &DirEntry) -> bool {
         self != Copied::Everything && is_build_output(&entry.path())
     }
 
     /// Copies the working directory `top`, level by level. Links stay links, and stay within the copy. No directory is linked
     /// that holds one of the `replaced` paths or lies in one, because the original would be replaced.
-    fn copy(self, top: &Path, root: &Path, replaced: &[PathBuf]) -> io::Result<()> {
-        let mut room = (self == Copied::Top).then_some(Room {
-            entries: TOP_ENTRIES,
-            bytes: SMALL_BYTES,
+    fn copy_directory_tree(self, top: &Path, root: &Path, replaced: &[PathBuf]) -> io::Result<()> {
+        let mut room = (self == Copied::Top).then_some(CopyBudget {
+            entries: MAX_PARTIAL_COPY_ENTRIES,
+            bytes: MAX_CHEAP_COPY_BYTES,
         });
         let mut pending = VecDeque::from([top.to_path_buf()]);
-        fs::create_dir_all(below(root, top))?;
+        fs::create_dir_all(path_under_root(root, top))?;
         while let Some(from) = pending.pop_front() {
             let mut entries = Vec::from_iter(
                 fs::read_dir(&from)?
                     .flatten()
-                    .filter(|entry| entry.file_name() != STORE),
+                    .filter(|entry| entry.file_name() != STORE_DIRECTORY_NAME),
             );
             // Each copy must have room for the same files.
             entries.sort_by_cached_key(DirEntry::file_name);
             for entry in entries {
                 let (kind, source) = (entry.file_type()?, entry.path());
-                let target = below(root, &source);
+                let target = path_under_root(root, &source);
                 let is_replaced = kind.is_dir()
                     && replaced
                         .iter()
                         .any(|path| path.starts_with(&source) || source.starts_with(path));
-                let mut has_room = || room.as_mut().map_or(Ok(true), |room| room.take(&entry));
+                let mut has_room = || room.as_mut().map_or(Ok(true), |room| room.try_reserve(&entry));
                 if kind.is_symlink() {
                     let link = fs::read_link(source)?;
                     symlink(
                         if link.starts_with(top) {
-                            below(root, &link)
+                            path_under_root(root, &link)
                         } else {
                             link
                         },
                         target,
                     )?;
-                } else if !is_replaced && (self.links(&entry) || !has_room()?) {
+                } else if !is_replaced && (self.should_link_build_output(&entry) || !has_room()?) {
                     symlink(source, target)?;
                 } else if kind.is_dir() {
                     fs::create_dir(target)?;
                     pending.push_back(source);
                 } else if kind.is_file() {
                     fs::copy(&source, &target)?;
-                    copy_time(&source, &target).unwrap_or_default();
+                    copy_modification_time(&source, &target).unwrap_or_default();
                 } else if kind.is_fifo() {
                     rustix::fs::mkfifoat(rustix::fs::CWD, target, entry.metadata()?.mode().into())?;
                 } else {
                     symlink(source, target)?;
                 }
             }
-            copy_time(&from, &below(root, &from)).unwrap_or_default();
+            copy_modification_time(&from, &path_under_root(root, &from)).unwrap_or_default();
         }
         Ok(())
     }
 }
 
 /// Copies the modification time of a file, because programs look at the times of their input files.
-fn copy_time(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_modification_time(from: &Path, to: &Path) -> io::Result<()> {
     File::open(to)?.set_modified(from.metadata()?.modified()?)
 }
 
@@ -180,10 +182,10 @@ fn is_build_output(path: &Path) -> bool {
 
 /// Where the copy of `directory` lies below `root`.
 pub(crate) fn path(directory: &Path, root: &Path) -> PathBuf {
-    below(root, &directory.canonicalize().unwrap_or_default())
+    path_under_root(root, &directory.canonicalize().unwrap_or_default())
 }
 
-fn below(root: &Path, canonical: &Path) -> PathBuf {
+fn path_under_root(root: &Path, canonical: &Path) -> PathBuf {
     root.join(canonical.strip_prefix("/").unwrap_or(canonical))
 }
 
@@ -191,28 +193,28 @@ fn below(root: &Path, canonical: &Path) -> PathBuf {
 /// `directory`.
 pub(crate) fn make(directory: &Path, root: &Path, copied: Copied, replaced: &[&Path]) -> io::Result<()> {
     let directory = &directory.canonicalize()?;
-    copied.copy(
+    copied.copy_directory_tree(
         directory,
         root,
         &Vec::from_iter(replaced.iter().map(|name| directory.join(name))),
     )?;
     let mut links = 0;
     for (inner, ancestor) in directory.ancestors().zip(directory.ancestors().skip(1)) {
-        if links >= MAX_LINKS {
+        if links >= MAX_ANCESTOR_SYMLINKS {
             break;
         }
         // An ancestor that cannot be listed has no names that a copy could offer.
         let entries = fs::read_dir(ancestor).into_iter().flatten().flatten();
         for entry in entries.map(|entry| entry.path()).filter(|entry| entry != inner) {
-            symlink(&entry, below(root, &entry))?;
+            symlink(&entry, path_under_root(root, &entry))?;
             links += 1;
         }
     }
     Ok(())
 }
 
-/// Empties a copy for another [`make`]. The working directory and its ancestors stay, since a server is in it. Fails if
-/// a run has replaced one of them or changed its mode.
+/// Empties a copy of the working directory for another [`make`]. The working directory and its ancestors stay, since a fork server runs in
+/// it. Fails if a run has replaced one of them or changed its mode.
 pub(crate) fn clear(directory: &Path, root: &Path) -> io::Result<()> {
     let work = path(directory, root);
     let fresh = root.parent().unwrap_or(root).metadata()?.permissions();
@@ -285,13 +287,13 @@ mod tests {
         }
         let grow = |name, size| File::create(directory.join(name)).unwrap().set_len(size).unwrap();
         assert_eq!(Copied::choose(&directory, &[]), Copied::Everything);
-        grow("target/library", 2 * SMALL_BYTES);
+        grow("target/library", 2 * MAX_CHEAP_COPY_BYTES);
         assert_eq!(Copied::choose(&directory, &["program".into()]), Copied::Everything);
         assert_eq!(Copied::choose(&directory, &[]), Copied::AllButBuildOutput);
         make(&directory, &root, Copied::AllButBuildOutput, &[]).unwrap();
         let is_link = ["target", "program", "input"].map(|name| path(&directory, &root).join(name).is_symlink());
         assert_eq!(is_link, [true, true, false]);
-        grow("input", 2 * MAX_BYTES);
+        grow("input", 2 * MAX_COPIED_BYTES);
         assert_eq!(Copied::choose(&directory, &[]), Copied::Top);
         fs::remove_dir_all(base).unwrap();
     }
@@ -303,7 +305,7 @@ mod tests {
         for name in ["tests/corpus", "tests/other", "tests/output"] {
             fs::create_dir_all(directory.join(name)).unwrap();
         }
-        for n in 0..=TOP_ENTRIES {
+        for n in 0..=MAX_PARTIAL_COPY_ENTRIES {
             for name in ["corpus", "other"] {
                 fs::write(directory.join(format!("tests/{name}/{n}")), "input").unwrap();
             }

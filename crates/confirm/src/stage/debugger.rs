@@ -12,8 +12,8 @@ use std::process::{Command, ExitStatus};
 use std::{fs, io};
 
 /// The name of the Python package with the gdb scripts, which is written into the run's directory.
-const PACKAGE: &str = "deadheat_gdb";
-const MODULES: [(&str, &str); 7] = [
+const GDB_PYTHON_PACKAGE: &str = "deadheat_gdb";
+const GDB_PYTHON_MODULES: [(&str, &str); 7] = [
     ("__init__.py", include_str!("debugger/__init__.py")),
     ("console.py", include_str!("debugger/console.py")),
     ("frames.py", include_str!("debugger/frames.py")),
@@ -22,15 +22,16 @@ const MODULES: [(&str, &str); 7] = [
     ("stepping.py", include_str!("debugger/stepping.py")),
     ("threads.py", include_str!("debugger/threads.py")),
 ];
-const START: &str = "import os, sys
+const GDB_STARTUP_SCRIPT: &str = "import os, sys
 sys.path.insert(0, os.path.dirname(__file__))
 import deadheat_gdb.session
 deadheat_gdb.session.main()
 ";
 
 impl Executor<'_> {
-    /// Starts gdb and waits for it to end. `guide` is the JSON that describes `stops` to the scripts.
-    pub fn debug(&self, plan: &Plan, stops: &[Option<StopAt>], guide: &str) -> io::Result<ExitStatus> {
+    /// Starts gdb on the program under `plan`, and waits for it to end. `stops` are the points of the run at which the user can stop, and
+    /// `guide` is the JSON that describes them to the gdb scripts.
+    pub fn run_in_gdb(&self, plan: &Plan, stops: &[Option<StopAt>], guide: &str) -> io::Result<ExitStatus> {
         if let Some((name, _)) = self.program.chosen.files.first() {
             let (name, kind) = crate::run::restored::parse(name);
             let name = name.display();
@@ -48,7 +49,7 @@ impl Executor<'_> {
         let directory = self.scratch.run()?;
         // A debugger knows threads as the kernel does.
         let mut plan = Plan { ..self.given(plan) };
-        plan.extension.second.is_debugged = plan.version >= released::FIRST_WITH_SECOND_EXTENSION;
+        plan.extension.second.is_debugged = plan.version >= released::FIRST_VERSION_WITH_V25_SETTINGS;
         self.files(&directory, Some(&plan), None)?;
         self.copy_files(&directory)?;
         let plan = released::decode_plan(&fs::read(directory.join("plan"))?);
@@ -71,14 +72,24 @@ impl Executor<'_> {
         }
         // With `--args` there would be no place for the redirection.
         let mut arguments = b"set args".to_vec();
-        arguments.extend(self.program.args.iter().flat_map(|argument| quoted(argument)));
-        arguments.extend(b" <".iter().copied().chain(quoted(self.stdin.path().as_os_str())));
+        arguments.extend(
+            self.program
+                .args
+                .iter()
+                .flat_map(|argument| shell_quoted_argument(argument)),
+        );
+        arguments.extend(
+            b" <"
+                .iter()
+                .copied()
+                .chain(shell_quoted_argument(self.stdin.path().as_os_str())),
+        );
         gdb.arg("-ex").arg(OsStr::from_bytes(&arguments));
-        fs::create_dir(directory.join(PACKAGE))?;
-        for (name, module) in MODULES {
-            fs::write(directory.join(PACKAGE).join(name), module)?;
+        fs::create_dir(directory.join(GDB_PYTHON_PACKAGE))?;
+        for (name, module) in GDB_PYTHON_MODULES {
+            fs::write(directory.join(GDB_PYTHON_PACKAGE).join(name), module)?;
         }
-        fs::write(directory.join("start.py"), START)?;
+        fs::write(directory.join("start.py"), GDB_STARTUP_SCRIPT)?;
         gdb.arg("-x").arg(directory.join("start.py"));
         gdb.arg("--args").arg(&self.program.file);
         gdb.env_clear().envs(self.program.environment.iter().cloned());
@@ -91,6 +102,6 @@ impl Executor<'_> {
 }
 
 /// Quotes a word for the shell with which gdb starts the program, and puts a space before it.
-fn quoted(word: &OsStr) -> Vec<u8> {
+fn shell_quoted_argument(word: &OsStr) -> Vec<u8> {
     [b" ", &*shlex::bytes::try_quote(word.as_bytes()).unwrap_or_default()].concat()
 }

@@ -11,11 +11,11 @@ use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The fixed cost of any run: the tool's work to start it and to read its records.
-const RUN_OVERHEAD: Cost = 350;
+const FIXED_COST_PER_RUN: Cost = 350;
 
 /// The cost of a run under this plan, in percent of the cost computed from its counts. Stale reads need the history of each atomic
 /// variable, and a run that monitors single statements must patch them.
-fn percent(plan: &Plan) -> u64 {
+fn cost_factor_percent(plan: &Plan) -> u64 {
     match plan.mode {
         _ if plan.extension.weak.is_some() => 200,
         Mode::Granules { .. } | Mode::ReadsFromGranules { .. } | Mode::Schedule => 100,
@@ -23,7 +23,7 @@ fn percent(plan: &Plan) -> u64 {
     }
 }
 
-/// Adds up the cost of some runs.
+/// Adds up the estimated cost of the runs that are charged to it, such as those of one search, and can limit the cost of the next run.
 #[derive(Debug, Default)]
 pub struct Account {
     spent: AtomicU64,
@@ -33,20 +33,20 @@ pub struct Account {
 
 impl Account {
     /// An account whose first run is cut off at the cost `limit`. Later runs examine what the first has shown, so they have no limit.
-    pub fn with_limit(limit: Option<Cost>) -> Account {
+    pub fn with_first_run_limit(limit: Option<Cost>) -> Account {
         Account {
             limit: limit.map_or(0, |limit| limit.max(1)).into(),
             ..Account::default()
         }
     }
 
-    /// Adds a cost.
-    pub fn charge(&self, cost: Cost) {
+    /// Adds the cost of a run, or of other work, to the total of this account.
+    pub fn add_cost(&self, cost: Cost) {
         self.spent.fetch_add(cost, Relaxed);
     }
 
-    /// The cost so far.
-    pub fn spent(&self) -> Cost {
+    /// The total cost of the runs and other work charged to this account so far.
+    pub fn total_cost(&self) -> Cost {
         self.spent.load(Relaxed)
     }
 }
@@ -80,14 +80,14 @@ impl std::ops::Deref for Executor<'_> {
 
 impl<'a> Executor<'a> {
     /// An executor whose runs are charged to this account.
-    pub fn charging(self, account: &'a Account) -> Executor<'a> {
+    pub fn with_cost_account(self, account: &'a Account) -> Executor<'a> {
         Executor {
             account: Some(account),
             ..self
         }
     }
 
-    /// An executor whose runs are added to this log.
+    /// A copy of this executor that adds the symptoms seen in its runs, such as crashes and deadlocks, to `log`.
     pub fn logging(self, log: &'a Log) -> Executor<'a> {
         Executor { log: Some(log), ..self }
     }
@@ -101,31 +101,36 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// Adds the signs of a run to the executor's log, if it has one, marked as found by a search. See [`Log::submit`].
+    /// Adds the symptoms that a run has shown (crashes, deadlocks and the like) to the executor's log, if it has one, marked as found by a
+    /// search. See [`Log::submit`].
     pub fn submit(self, plan: &Plan, run: &Run) {
         self.log.iter().for_each(|log| log.submit(plan, run));
     }
 
     /// Learns which uses of freed blocks also occur under the default schedule, at the code that this plan monitors, including the
     /// start-up.
-    pub(crate) fn learn_baseline_uses(self, plan: &Plan) -> Result<(), RunError> {
+    pub(crate) fn learn_default_schedule_freed_uses(self, plan: &Plan) -> Result<(), RunError> {
         self.learn_ordinary_uses(plan, self.log)
     }
 
-    /// Charges the cost of the tool's own work on a run.
-    pub fn charge(self, cost: Cost) {
-        self.account.iter().for_each(|account| account.charge(cost));
+    /// Adds a cost, such as that of the tool's own work on a run, to the executor's account, if it has one.
+    pub fn charge_cost(self, cost: Cost) {
+        self.account.iter().for_each(|account| account.add_cost(cost));
     }
 
-    fn charged(self, plan: &Plan, run: Result<Run, RunError>) -> Result<Run, RunError> {
+    fn charge_for_run(self, plan: &Plan, run: Result<Run, RunError>) -> Result<Run, RunError> {
         let records = match &run {
             Ok(run) => &run.records,
             Err(RunError::Cut(run)) => &run.records,
             Err(_) => return run,
         };
-        let cost = RUN_OVERHEAD + records.cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100;
-        self.charge(cost);
-        self.total.charge(cost);
+        let cost = FIXED_COST_PER_RUN
+            + records
+                .cost(plan.mode.detects())
+                .saturating_mul(cost_factor_percent(plan))
+                / 100;
+        self.charge_cost(cost);
+        self.total.add_cost(cost);
         run
     }
 
@@ -134,9 +139,10 @@ impl<'a> Executor<'a> {
     pub fn run(self, plan: &Plan) -> Result<Run, RunError> {
         let mut given = self.given(plan);
         if let Some(limit @ 1..) = self.account.map(|account| account.limit.swap(0, Relaxed)) {
-            given.extension.third.max_cost = (limit.saturating_sub(RUN_OVERHEAD) / percent(plan) * 100).max(1);
+            given.extension.third.max_cost =
+                (limit.saturating_sub(FIXED_COST_PER_RUN) / cost_factor_percent(plan) * 100).max(1);
         }
-        self.charged(plan, self.run_with(plan, given, Begin::Anywhere, self.log))
+        self.charge_for_run(plan, self.run_with(plan, given, Begin::Anywhere, self.log))
     }
 
     /// Runs the program under a plan like `run`, but returns `None` if the program has ended before the runtime started.
@@ -149,7 +155,7 @@ impl<'a> Executor<'a> {
 
     /// [`Executor::run`] in a fresh process with kernel threads, so that a finding does not depend on how other runs are made.
     pub fn repeat(self, plan: &Plan) -> Result<Run, RunError> {
-        self.charged(plan, self.run_with(plan, self.given(plan), Begin::Fresh, self.log))
+        self.charge_for_run(plan, self.run_with(plan, self.given(plan), Begin::Fresh, self.log))
     }
 
     /// Runs the program natively, without a plan. If its input fixes random numbers or the time, a run under the default schedule is made
@@ -158,9 +164,9 @@ impl<'a> Executor<'a> {
         let _turn = self.shared_files.take_turn();
         let plan = self.given(&Plan::new(Mode::Schedule, Policy::Fifo));
         if self.program.chosen.values.is_empty() {
-            return self.charged(&plan, self.start(None));
+            return self.charge_for_run(&plan, self.start(None));
         }
-        let mut run = self.charged(&plan, self.start(Some(&plan)))?;
+        let mut run = self.charge_for_run(&plan, self.start(Some(&plan)))?;
         self.judge_scenario(&mut run, &plan.values);
         Ok(run)
     }
@@ -185,7 +191,7 @@ impl<'a> Executor<'a> {
         });
         let (results, entries): (Vec<R>, Vec<_>) = done.into_iter().unzip();
         if let Some(log) = self.log {
-            entries.into_iter().for_each(|entries| log.append(entries));
+            entries.into_iter().for_each(|entries| log.append_entries(entries));
         }
         results
     }

@@ -1,8 +1,8 @@
-//! Applies a test harness's rules and the user's oracles to a run that has ended.
+//! Decides whether a finished run passes, by the rules of its test harness and by the user's own checks (`--check`, comparison of output).
 
 use super::Stage;
-use crate::outcome::log::Visible;
-use crate::run::harness::{Judgement, PREMATURE_EXIT_FILE, Printed, Rejection};
+use crate::outcome::log::ScriptVisibleResult;
+use crate::run::harness::{CapturedOutput, HarnessRejection, Judgement, PREMATURE_EXIT_FILE};
 use crate::run::oracle::{self, Checked};
 use crate::run::output::{Growing, Output};
 use crate::run::prepared::Prepared;
@@ -11,7 +11,7 @@ use std::time::Instant;
 
 impl Stage {
     /// The exit status, output and files of a run that a test script judges by its own rules. `None` if the test has no such script.
-    pub fn visible(&self, run: &Run) -> Option<Visible> {
+    pub fn visible(&self, run: &Run) -> Option<ScriptVisibleResult> {
         let harness = self.harness.as_ref()?;
         let read = |output: &Output| {
             if harness.is_output_read {
@@ -20,10 +20,12 @@ impl Stage {
                 Output::default()
             }
         };
-        (harness.is_output_read || harness.are_files_read || harness.pass_status.is_some()).then(|| Visible {
-            end: run.end,
-            outputs: [read(&run.stdout), read(&run.stderr)],
-            files: self.written_files(run),
+        (harness.is_output_read || harness.are_files_read || harness.pass_status.is_some()).then(|| {
+            ScriptVisibleResult {
+                end: run.end,
+                outputs: [read(&run.stdout), read(&run.stderr)],
+                files: self.written_file_hashes(run),
+            }
         })
     }
 
@@ -38,7 +40,7 @@ impl Stage {
         let harness = self.harness.as_ref()?;
         let is_left = || std::fs::remove_file(place.directory.join(PREMATURE_EXIT_FILE)).is_ok();
         if harness.notices_premature_exit && is_left() && end == End::Exit(0) {
-            return Some(Judgement::Rejected(Rejection::PrematureExit));
+            return Some(Judgement::Rejected(HarnessRejection::PrematureExit));
         }
         if matches!(end, End::Stopped(_)) || end == End::Exit(0) && !harness.can_reject() {
             return None;
@@ -49,16 +51,16 @@ impl Stage {
                 .map_or_else(|| (output.finish().kept, false), |all| (all, true))
         };
         let ((stdout, has_stdout), (stderr, has_stderr)) = (read(stdout), read(stderr));
-        let printed = Printed {
+        let printed = CapturedOutput {
             stdout: &stdout,
             stderr: &stderr,
             is_whole: has_stdout && has_stderr,
         };
-        Some(harness.judge(end, printed))
+        Some(harness.judge_run(end, printed))
     }
 
-    /// The reason for which the user's oracles reject a run that exited, if they do. The inner error means that a check command was
-    /// stopped.
+    /// The reason for which the user's checks (comparison of output, or a check command) reject a run that exited, if they do. The inner
+    /// error means that the check command was stopped.
     pub(super) fn objection(
         &self,
         end: End,

@@ -35,7 +35,7 @@ impl OwnIds {
     /// Adjusts a plan to the kind of process and thread ids, real or fixed, that the program currently gets.
     pub fn apply(&self, plan: Plan) -> Plan {
         match self.are_real.load(Relaxed) {
-            true => plan.with_real_ids(),
+            true => plan.with_real_pids(),
             false => plan,
         }
     }
@@ -43,7 +43,7 @@ impl OwnIds {
     /// Makes a run, and repeats it with real process and thread ids if the fixed ids forced it to end or may have made it fail.
     pub fn run(&self, plan: &Plan, make: impl Fn(&Plan) -> Result<Run, RunError>) -> Result<Run, RunError> {
         let run = make(plan)?;
-        let (records, with_real_ids) = (&run.records, || make(&plan.clone().with_real_ids()));
+        let (records, with_real_ids) = (&run.records, || make(&plan.clone().with_real_pids()));
         if records.notices.contains(&Notice::NeedsRealIds) {
             self.are_real.store(true, Relaxed);
             return with_real_ids();

@@ -1,7 +1,8 @@
-//! Judges a concurrent execution of a generated test's scenario by comparing it with serial runs of the same program.
+//! Judges a concurrent execution of a scenario (the API calls that each thread of a generated test makes) by comparing it with serial runs
+//! of the same program.
 //!
-//! The stage makes those runs when it first needs them. So a replay, a bundle and a rebuilt program are judged by their own code, and
-//! no expected result is stored.
+//! The serial runs are made when they are first needed. So a replay, a bundle and a rebuilt program are judged by their own code, and no
+//! expected result is stored.
 
 use super::{End, Run, Stage};
 use crate::run::records::Records;
@@ -13,7 +14,7 @@ use deadheat_api::protocol::scenario::Scenario;
 use deadheat_wire::record::EndKind;
 use deadheat_wire::scenario::{self, Values};
 
-/// One generated test of a program.
+/// One test in a program that uses `deadheat-api` to generate concurrent calls of an API.
 #[derive(Clone, Debug)]
 pub struct GeneratedTest {
     /// The number of generated tests that begin before this one in the program.
@@ -25,10 +26,10 @@ pub struct GeneratedTest {
 }
 
 impl GeneratedTest {
-    /// The input values with which a plan asks the test to execute these scenarios.
-    pub fn request(&self, mode: &str, scenarios: &[Scenario]) -> Values {
+    /// The input values with which a run's plan asks the generated test to execute these scenarios (sets of concurrent API calls).
+    pub fn encode_scenarios_as_input_values(&self, mode: &str, scenarios: &[Scenario]) -> Values {
         let texts = scenarios.iter().map(|scenario| scenario.text(&self.description));
-        let values = scenario::values(
+        let values = scenario::encode_test_request(
             self.number,
             &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"),
         );
@@ -40,10 +41,10 @@ impl GeneratedTest {
     }
 }
 
-/// The scenario of a generated test that a run has executed, with the history of its calls.
+/// A scenario (the API calls that each thread of a generated test makes) that a run has executed, with the history of its calls.
 #[derive(Clone, Debug)]
 pub struct Executed {
-    /// The generated test that the scenario belongs to.
+    /// The generated test that made the executed calls.
     pub test: GeneratedTest,
     /// The calls that the threads were asked to make.
     pub scenario: Scenario,
@@ -54,22 +55,23 @@ pub struct Executed {
 }
 
 impl Executed {
-    /// Extracts the executed scenario from a run. `None` if a plan with these values asks for no scenario, or if the run did not reach it.
-    pub fn of(run: &Run, values: &Values) -> Option<Executed> {
-        let (number, request) = scenario::request(values)?;
-        let description = run.records.generated.tests().next()??;
+    /// Extracts from a run the scenario (set of concurrent API calls) that it executed. `None` if the input `values` ask for no scenario,
+    /// or if the run did not reach it.
+    pub fn from_run(run: &Run, values: &Values) -> Option<Executed> {
+        let (number, request) = scenario::decode_test_request(values)?;
+        let description = run.records.generated.test_descriptions().next()??;
         let scenario = Scenario::parse(request.strip_prefix(RUN)?, &description).ok()?;
         let (history, _) = run
             .records
             .generated
-            .executions(std::slice::from_ref(&scenario))
+            .executions_per_scenario(std::slice::from_ref(&scenario))
             .pop()?
             .pop()?;
         let is_real_time = run.records.weak.as_ref().is_none_or(|weak| weak.choices.is_empty());
         Some(Executed {
             test: GeneratedTest {
                 number,
-                has_harness_thread: scenario::refuses_first_thread(values),
+                has_harness_thread: scenario::is_harness_thread_disabled(values),
                 description,
             },
             scenario,
@@ -78,8 +80,9 @@ impl Executed {
         })
     }
 
-    /// Checks this execution against serial runs, with the exemptions of `rules`. The `excused` calls may count as not made.
-    pub fn verdict(&self, stage: &Stage, rules: &Description, excused: &[usize]) -> Verdict {
+    /// Checks whether serial runs of the same calls explain this concurrent execution, with the exemptions of `rules`. The `excused` calls
+    /// may count as not made.
+    pub fn check_against_serial_runs(&self, stage: &Stage, rules: &Description, excused: &[usize]) -> Verdict {
         let check = Check {
             test: rules,
             scenario: &self.scenario,
@@ -87,11 +90,11 @@ impl Executed {
             is_real_time: self.is_real_time,
             excused,
         };
-        let mut serial = stage.serial(&self.test);
-        let refused = serial.refused();
+        let mut serial = stage.serial_run_provider(&self.test);
+        let refused = serial.skipped_run_count();
         let verdict = check.verdict(&mut serial);
         // A run that was not made might have explained the history.
-        if serial.refused() > refused {
+        if serial.skipped_run_count() > refused {
             Verdict::Unknown
         } else {
             verdict
@@ -102,18 +105,19 @@ impl Executed {
 impl Stage {
     /// Makes further runs fork at the point where a generated test begins, if `described`, the records of a run that only described the
     /// test, show that a fork server can be used.
-    pub fn serve_scenarios(&self, described: &Records) {
+    pub fn enable_forking_at_test_start(&self, described: &Records) {
         self.serve(described);
         if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
             self.expect_start_up();
         }
     }
 
-    /// Records the verdict on a run's scenario. A stuck run passes if a serial run gets stuck at the same place.
+    /// Compares the concurrent API calls of a generated test's run with serial runs, and stores the verdict in `run`. A stuck run passes if
+    /// a serial run gets stuck at the same place.
     pub(super) fn judge_scenario(&self, run: &mut Run, values: &Values) {
         let how = run.records.ended.as_ref().map(|ended| ended.how);
         let is_stuck = matches!(how, Some(EndKind::Deadlock | EndKind::Hang));
-        let Some(executed) = Executed::of(run, values).filter(|_| !run.records.ended_early) else {
+        let Some(executed) = Executed::from_run(run, values).filter(|_| !run.records.ended_early) else {
             return;
         };
         // Either it has failed in another way, or it is stuck outside of the scenario.
@@ -121,10 +125,12 @@ impl Stage {
             return;
         }
         let serial_ends = || {
-            let runs = self.serial(&executed.test).all(&executed.scenario);
+            let runs = self
+                .serial_run_provider(&executed.test)
+                .run_all_call_orders(&executed.scenario);
             runs.is_some_and(|runs| runs.iter().all(|run| run.leaked.is_some() || run.has_pending()))
         };
-        let verdict = match executed.verdict(self, &executed.test.description, &[]) {
+        let verdict = match executed.check_against_serial_runs(self, &executed.test.description, &[]) {
             // A destructor is stuck.
             Verdict::Allowed if is_stuck && !executed.history.has_pending() && serial_ends() => Verdict::Blocked,
             verdict => verdict,

@@ -18,10 +18,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The maximum number of histories of serial runs that are cached.
-const CAPACITY: usize = 20_000;
+const MAX_CACHED_HISTORIES: usize = 20_000;
 
 #[derive(Debug, Default)]
-struct Kept {
+struct SerialRunCache {
     /// The cached histories for each request, or `None` if its run crashes.
     runs: HashMap<Values, Option<SerialRuns>>,
     histories: usize,
@@ -29,8 +29,8 @@ struct Kept {
     varying: BTreeSet<(u32, Variation, usize)>,
     /// The test numbers and scenarios in which some result was not compared, because it varies between serial runs.
     uncompared: HashSet<(u32, Scenario)>,
-    /// The number of serial runs that were not made because the stage was stopped.
-    refused: u64,
+    /// The number of serial runs that were not made because testing had been stopped.
+    skipped_runs: u64,
 }
 
 /// Why results differ between serial runs of the same order.
@@ -44,25 +44,27 @@ pub enum Variation {
 
 /// The cached serial runs of a program's generated tests, which serve as the specification for concurrent runs.
 #[derive(Debug, Default)]
-pub(super) struct Specifications(Mutex<Kept>);
+pub(super) struct Specifications(Mutex<SerialRunCache>);
 
-/// Provides the serial runs of one generated test's scenarios, from the cache or by making them.
+/// Provides the serial runs (one call at a time) that one generated test's concurrent runs are compared with, from the cache or by making
+/// them.
 #[derive(Clone, Copy)]
-pub struct Serial<'a> {
+pub struct SerialRunProvider<'a> {
     stage: &'a Stage,
     test: &'a GeneratedTest,
 }
 
 impl Stage {
-    /// Gives access to the serial runs of this generated test's scenarios. See [`Serial`].
-    pub fn serial<'a>(&'a self, test: &'a GeneratedTest) -> Serial<'a> {
-        Serial { stage: self, test }
+    /// Returns the provider of this generated test's serial runs, which its concurrent runs are compared with.
+    pub fn serial_run_provider<'a>(&'a self, test: &'a GeneratedTest) -> SerialRunProvider<'a> {
+        SerialRunProvider { stage: self, test }
     }
 }
 
 impl Executor<'_> {
-    /// Makes a run under the default schedule with these input values, and does not judge its scenario.
-    pub fn run_serially(self, values: Values) -> Result<Run, RunError> {
+    /// Makes a run under the default schedule with these input values, without comparing the results of its generated test with serial
+    /// runs.
+    pub fn run_with_default_schedule(self, values: Values) -> Result<Run, RunError> {
         let plan = Plan {
             values,
             ..Plan::new(Mode::Schedule, Policy::Fifo)
@@ -90,12 +92,12 @@ pub fn note_concurrent_crash(run: &Run, history: &mut History) -> bool {
     is_concurrent
 }
 
-fn numbers(list: &[usize]) -> String {
+fn join_with_spaces(list: &[usize]) -> String {
     Vec::from_iter(list.iter().map(usize::to_string)).join(" ")
 }
 
-impl Serial<'_> {
-    fn kept(&self) -> MutexGuard<'_, Kept> {
+impl SerialRunProvider<'_> {
+    fn lock_cache(&self) -> MutexGuard<'_, SerialRunCache> {
         self.stage
             .specifications
             .0
@@ -103,34 +105,41 @@ impl Serial<'_> {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn has_single_runs(&self) -> bool {
+    fn supports_one_order_per_run(&self) -> bool {
         self.test.description.revision >= 2
     }
 
-    /// The histories of the serial runs for one request, cached if possible. `None` if the run crashes or is stopped.
-    fn request(&self, mode: &str, scenario: &Scenario) -> Option<SerialRuns> {
+    /// The call histories of the serial runs that the generated test makes of `scenario` in this `mode`, cached if possible. `None` if the
+    /// run crashes or is stopped.
+    fn cached_serial_runs(&self, mode: &str, scenario: &Scenario) -> Option<SerialRuns> {
         let scenarios = std::slice::from_ref(scenario);
-        let request = self.test.request(mode, scenarios);
-        if let Some(runs) = self.kept().runs.get(&request) {
+        let request = self.test.encode_scenarios_as_input_values(mode, scenarios);
+        if let Some(runs) = self.lock_cache().runs.get(&request) {
             return runs.clone();
         }
         // One history can need thousands of them.
         if self.stage.stopped() {
-            self.kept().refused += 1;
+            self.lock_cache().skipped_runs += 1;
             return None;
         }
-        let run = self.stage.executor().run_serially(request.clone()).ok()?;
+        let run = self.stage.executor().run_with_default_schedule(request.clone()).ok()?;
         // Workers may make them twice, so they do not count.
         self.stage.runs.fetch_sub(1, Relaxed);
-        let executions = run.records.generated.executions(scenarios).into_iter().flatten();
+        let executions = run
+            .records
+            .generated
+            .executions_per_scenario(scenarios)
+            .into_iter()
+            .flatten();
         let mut runs = Vec::from_iter(executions.map(|(history, _)| history));
         let count = runs.len();
         let is_whole = matches!(run.end, End::Exit(_))
-            || self.has_single_runs() && runs.last_mut().is_some_and(|last| note_concurrent_crash(&run, last));
+            || self.supports_one_order_per_run()
+                && runs.last_mut().is_some_and(|last| note_concurrent_crash(&run, last));
         let runs = (is_whole && run.records.lost == 0).then(|| SerialRuns::from(runs));
         if !Outcome::of(&run).inconclusive() {
-            let mut kept = self.kept();
-            if kept.histories >= CAPACITY {
+            let mut kept = self.lock_cache();
+            if kept.histories >= MAX_CACHED_HISTORIES {
                 (kept.runs, kept.histories) = Default::default();
             }
             kept.histories += count.max(1);
@@ -139,15 +148,18 @@ impl Serial<'_> {
         runs
     }
 
-    fn in_order(&self, scenario: &Scenario, order: &[usize], variant: &str) -> Option<SerialRuns> {
-        self.request(format!("{ORDER} {} {variant}", numbers(order)).trim_end(), scenario)
+    fn run_calls_in_order(&self, scenario: &Scenario, order: &[usize], variant: &str) -> Option<SerialRuns> {
+        self.cached_serial_runs(
+            format!("{ORDER} {} {variant}", join_with_spaces(order)).trim_end(),
+            scenario,
+        )
     }
 
     /// The serial runs of a scenario in every order, followed by the first order again. `None` if one crashes or is stopped.
-    pub fn all(mut self, scenario: &Scenario) -> Option<SerialRuns> {
-        if !self.has_single_runs() {
+    pub fn run_all_call_orders(mut self, scenario: &Scenario) -> Option<SerialRuns> {
+        if !self.supports_one_order_per_run() {
             return self
-                .request(SERIAL, scenario)
+                .cached_serial_runs(SERIAL, scenario)
                 .filter(|runs| runs.len() as u64 == scenario.orders() + 1);
         }
         let all = orders::all(scenario).into_iter().chain([orders::first(scenario)]);
@@ -155,8 +167,8 @@ impl Serial<'_> {
     }
 
     /// The indices of the operations whose results were not compared so far, because they vary between serial runs for this reason.
-    pub fn uncompared(&self, reason: Variation) -> Vec<usize> {
-        let kept = self.kept();
+    pub fn operations_with_uncompared_results(&self, reason: Variation) -> Vec<usize> {
+        let kept = self.lock_cache();
         let own = kept
             .varying
             .iter()
@@ -164,37 +176,43 @@ impl Serial<'_> {
         own.map(|(.., operation)| *operation).collect()
     }
 
-    /// The number of serial runs that were not made so far because the stage was stopped.
-    pub(super) fn refused(&self) -> u64 {
-        self.kept().refused
+    /// The number of serial runs that were not made so far because testing had been stopped.
+    pub(super) fn skipped_run_count(&self) -> u64 {
+        self.lock_cache().skipped_runs
     }
 
     /// Whether every result of this scenario, apart from those of ignored operations, has been compared with serial runs so far.
-    pub fn has_compared_all(&self, scenario: &Scenario) -> bool {
-        !self.kept().uncompared.contains(&(self.test.number, scenario.clone()))
+    pub fn has_compared_all_results(&self, scenario: &Scenario) -> bool {
+        !self
+            .lock_cache()
+            .uncompared
+            .contains(&(self.test.number, scenario.clone()))
     }
 
-    fn note(&self, reason: Variation, varying: &[usize]) {
+    fn record_varying_operations(&self, reason: Variation, varying: &[usize]) {
         let numbered = varying.iter().map(|operation| (self.test.number, reason, *operation));
-        self.kept().varying.extend(numbered);
+        self.lock_cache().varying.extend(numbered);
     }
 
-    fn varying_in_repetition(&mut self, scenario: &Scenario) -> Vec<usize> {
-        if !self.has_single_runs() {
-            return (|scenario: &Scenario| self.all(scenario)).varying(scenario);
+    fn operations_varying_on_repeat(&mut self, scenario: &Scenario) -> Vec<usize> {
+        if !self.supports_one_order_per_run() {
+            return (|scenario: &Scenario| self.run_all_call_orders(scenario)).varying(scenario);
         }
-        match self.in_order(scenario, &orders::first(scenario), TWICE).as_deref() {
+        match self
+            .run_calls_in_order(scenario, &orders::first(scenario), TWICE)
+            .as_deref()
+        {
             Some([one, other]) => differences(scenario, one, other),
             _ => Vec::new(),
         }
     }
 
-    fn varying_with_thread_numbers(&mut self, scenario: &Scenario) -> Vec<usize> {
+    fn operations_varying_by_thread(&mut self, scenario: &Scenario) -> Vec<usize> {
         let mut varying = Vec::new();
         for order in [orders::first(scenario), orders::last(scenario)] {
             let alive = self
-                .has_single_runs()
-                .then(|| self.in_order(scenario, &order, ALIVE))
+                .supports_one_order_per_run()
+                .then(|| self.run_calls_in_order(scenario, &order, ALIVE))
                 .flatten();
             if let (Some(one), Some([other])) = (self.run(scenario, &order, &[]), alive.as_deref()) {
                 varying.extend(differences(scenario, &one, other));
@@ -204,24 +222,24 @@ impl Serial<'_> {
     }
 }
 
-impl Specification for Serial<'_> {
+impl Specification for SerialRunProvider<'_> {
     fn run(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History> {
         let variant = if hasty.is_empty() {
             String::new()
         } else {
-            format!("{HASTY} {}", numbers(hasty))
+            format!("{HASTY} {}", join_with_spaces(hasty))
         };
-        match self.has_single_runs() {
-            true => self.in_order(scenario, order, &variant)?.first().cloned(),
-            false => (|scenario: &Scenario| self.all(scenario)).run(scenario, order, hasty),
+        match self.supports_one_order_per_run() {
+            true => self.run_calls_in_order(scenario, order, &variant)?.first().cloned(),
+            false => (|scenario: &Scenario| self.run_all_call_orders(scenario)).run(scenario, order, hasty),
         }
     }
 
     fn run_patiently(&mut self, scenario: &Scenario, order: &[usize], hasty: &[usize]) -> Option<History> {
-        let variant = format!("{PATIENT} {HASTY} {}", numbers(hasty));
+        let variant = format!("{PATIENT} {HASTY} {}", join_with_spaces(hasty));
         let runs = self
-            .has_single_runs()
-            .then(|| self.in_order(scenario, order, &variant))??;
+            .supports_one_order_per_run()
+            .then(|| self.run_calls_in_order(scenario, order, &variant))??;
         runs.first().cloned()
     }
 
@@ -229,18 +247,20 @@ impl Specification for Serial<'_> {
     /// that any other call sees.
     fn varying(&mut self, scenario: &Scenario) -> Vec<usize> {
         let (repeated, numbered) = (
-            self.varying_in_repetition(scenario),
-            self.varying_with_thread_numbers(scenario),
+            self.operations_varying_on_repeat(scenario),
+            self.operations_varying_by_thread(scenario),
         );
-        self.note(Variation::Repetition, &repeated);
-        self.note(Variation::ThreadNumbers, &numbered);
+        self.record_varying_operations(Variation::Repetition, &repeated);
+        self.record_varying_operations(Variation::ThreadNumbers, &numbered);
         let varying = match numbered.is_empty() {
             true => repeated,
             false => scenario.calls().map(|(_, call)| call.operation).collect(),
         };
         let operations = &self.test.description.operations;
         if varying.iter().any(|operation| !operations[*operation].is_ignored) {
-            self.kept().uncompared.insert((self.test.number, scenario.clone()));
+            self.lock_cache()
+                .uncompared
+                .insert((self.test.number, scenario.clone()));
         }
         varying
     }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The locks that serialise runs which change a shared file. They are indexed by a hash of the path of the first changed file, so that
 /// different tests with the same file exclude each other too.
-static TURNS: [Mutex<()>; 256] = [const { Mutex::new(()) }; 256];
+static SHARED_FILE_LOCKS: [Mutex<()>; 256] = [const { Mutex::new(()) }; 256];
 
 #[derive(Debug, Default)]
 pub(super) struct SharedFiles {
@@ -36,7 +36,7 @@ impl SharedFiles {
     pub(super) fn take_turn(&self) -> Option<MutexGuard<'static, ()>> {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(self.first.get()?);
         Some(
-            TURNS[hash as usize % TURNS.len()]
+            SHARED_FILE_LOCKS[hash as usize % SHARED_FILE_LOCKS.len()]
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner),
         )
@@ -54,7 +54,8 @@ impl Stage {
         self.shared_files.helpers.get().cloned().unwrap_or_default()
     }
 
-    /// Notes that all baseline runs of this plan had this outcome, so that a later check of shared files can compare with it.
+    /// Records that all runs of this plan under the default schedule had this outcome, so that a later run can reveal whether changes to
+    /// shared files have altered it.
     pub(crate) fn expect_of_baseline(&self, plan: &Plan, outcome: &Outcome) {
         self.shared_files
             .baseline
@@ -63,7 +64,8 @@ impl Stage {
 
     /// Returns an error if changes to shared files have changed the program's outcome. The caller still holds the lock from `take_turn`.
     pub(super) fn check_shared_files(&self, run: &Run) -> Result<(), RunError> {
-        let helpers = Helpers::of(&run.records, &self.program.directory, self.scratch.root());
+        let helpers =
+            Helpers::examine_uninstrumented_children(&run.records, &self.program.directory, self.scratch.root());
         if let Some(file) = run.records.shared_file.as_ref().or(helpers.changed.as_ref()) {
             self.shared_files.first.get_or_init(|| file.clone());
         }

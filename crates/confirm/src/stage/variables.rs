@@ -1,7 +1,7 @@
-//! The environment variables that the runs of a stage have asked for by name.
+//! Collects the names of the environment variables that a program's runs have read.
 
 use crate::run::records::Records;
-use crate::run::variables::{VariableNames, add_expanded};
+use crate::run::variables::{VariableNames, collect_expanded_variables};
 use crate::stage::Stage;
 use deadheat_wire::usage::Use;
 use std::path::Path;
@@ -15,7 +15,7 @@ impl Stage {
         let options = &self.options;
         let client = options.client.iter().map(|client| &client.command);
         for command in options.setup.iter().chain(&options.oracle.check).chain(client) {
-            add_expanded(&mut names, command, &self.program.directory);
+            collect_expanded_variables(&mut names, command, &self.program.directory);
         }
         names
     }
@@ -37,7 +37,7 @@ impl Stage {
                 real => real,
             };
             let command = format!("{} {}", launch.program, launch.arguments.join(" "));
-            add_expanded(&mut names, &command, directory);
+            collect_expanded_variables(&mut names, &command, directory);
         }
     }
 }

@@ -2,15 +2,17 @@
 
 use std::sync::{Mutex, PoisonError};
 
-/// The stack size of a worker thread: as large as that of a main thread, which the code of a hunt assumes.
-pub const STACK: usize = 8 << 20;
+/// The stack size of a worker thread in bytes: as large as that of a main thread, which the code that workers run assumes.
+pub const WORKER_STACK_BYTES: usize = 8 << 20;
 
 /// Calls `work` on `count` threads at once, this one included.
 pub fn each(count: usize, work: &(dyn Fn() + Sync)) {
     std::thread::scope(|scope| {
         for _ in 1..count {
             // If a thread cannot be started, the others do its share.
-            let _ = std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, work);
+            let _ = std::thread::Builder::new()
+                .stack_size(WORKER_STACK_BYTES)
+                .spawn_scoped(scope, work);
         }
         work();
     });

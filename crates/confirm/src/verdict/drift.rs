@@ -17,31 +17,31 @@ use deadheat_wire::record::{Meeting, Step, StepKind};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// When an event took effect: the scheduling point at which its thread continued, and then the event's position in the log.
-type Time = (u64, usize);
+type EventTime = (u64, usize);
 
 /// The time of an event that did not take effect before the run ended.
-const NEVER: Time = (u64::MAX, usize::MAX);
+const NEVER_TOOK_EFFECT: EventTime = (u64::MAX, usize::MAX);
 
-/// What an event operates on.
+/// The synchronisation object or memory location that an event of a trace operates on.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Operand {
+enum EventOperand {
     None,
     Object(ObjectKind, u64),
     Memory(SiteId, u64),
 }
 
 /// Identifies an event across runs: its thread, kind and operand, and the number of equal events before it.
-type Identity = (ThreadId, StepKind, Operand, usize);
+type EventIdentity = (ThreadId, StepKind, EventOperand, usize);
 
-struct Event<'a> {
+struct TraceEvent<'a> {
     step: &'a Step,
-    identity: Identity,
-    time: Time,
+    identity: EventIdentity,
+    time: EventTime,
 }
 
 /// The events of one process in a run, in the order in which the threads reached them.
 pub(crate) struct EventLog<'a> {
-    events: Vec<Event<'a>>,
+    events: Vec<TraceEvent<'a>>,
 }
 
 impl<'a> EventLog<'a> {
@@ -56,19 +56,19 @@ impl<'a> EventLog<'a> {
         let mut resumed: HashMap<(ThreadId, u64), u64> = HashMap::new();
         let mut descheduled: HashMap<ThreadId, u64> = HashMap::new();
         for switch in switches.filter(|s| s.of != s.to) {
-            resumed.insert((switch.of, switch.step), NEVER.0);
+            resumed.insert((switch.of, switch.step), NEVER_TOOK_EFFECT.0);
             descheduled.insert(switch.of, switch.step);
             if let Some(since) = descheduled.remove(&switch.to) {
                 resumed.insert((switch.to, since), switch.step);
             }
         }
-        let mut counts: HashMap<(ThreadId, StepKind, Operand), usize> = HashMap::new();
+        let mut counts: HashMap<(ThreadId, StepKind, EventOperand), usize> = HashMap::new();
         // The acquisition that each thread may still be waiting for.
         let mut acquiring: HashMap<ThreadId, usize> = HashMap::new();
-        let mut events: Vec<Event<'a>> = Vec::with_capacity(steps.len());
+        let mut events: Vec<TraceEvent<'a>> = Vec::with_capacity(steps.len());
         for (index, step) in steps.iter().enumerate() {
             let time = match resumed.get(&(step.thread, step.step)) {
-                Some(&point) if point == NEVER.0 => NEVER,
+                Some(&point) if point == NEVER_TOOK_EFFECT.0 => NEVER_TOOK_EFFECT,
                 Some(&point) => (point, index),
                 None => (step.step, index),
             };
@@ -78,19 +78,19 @@ impl<'a> EventLog<'a> {
                 _ => drop(acquiring.remove(&step.thread)),
             }
             let operand = match (step.access, step.object) {
-                (Some(access), _) => Operand::Memory(access.site, access.bytes.start),
-                (None, Some((kind, object))) => Operand::Object(kind, object.address),
-                (None, None) => Operand::None,
+                (Some(access), _) => EventOperand::Memory(access.site, access.bytes.start),
+                (None, Some((kind, object))) => EventOperand::Object(kind, object.address),
+                (None, None) => EventOperand::None,
             };
             let count = counts.entry((step.thread, step.kind, operand)).or_default();
             let identity = (step.thread, step.kind, operand, *count);
             *count += 1;
-            events.push(Event { step, identity, time });
+            events.push(TraceEvent { step, identity, time });
         }
         // A deadlock ends the run at the last thread's wait, where no switch is recorded.
         let last = steps.last().filter(|step| step.kind == StepKind::Waits);
         if let Some(&at) = last.and_then(|step| acquiring.get(&step.thread)) {
-            events[at].time = NEVER;
+            events[at].time = NEVER_TOOK_EFFECT;
         }
         EventLog { events }
     }
@@ -107,51 +107,63 @@ impl<'a> EventLog<'a> {
             true => &meeting.postponed.access,
             false => &meeting.arriving.access,
         };
-        let is_second = |event: &&Event<'_>| event.step.step <= meeting.step && event.step.access == Some(*second);
+        let is_second = |event: &&TraceEvent<'_>| event.step.step <= meeting.step && event.step.access == Some(*second);
         let moved = self.events.iter().rfind(is_second);
-        moved.is_none_or(|moved| self.is_reordered_in(reversed, moved.identity))
+        moved.is_none_or(|moved| self.has_conflicts_reordered_in(reversed, moved.identity))
     }
 
-    fn is_reordered_in(&self, reversed: &EventLog<'_>, moved: Identity) -> bool {
-        let mut compared = self.original_times(reversed);
-        compared.retain(|(event, _)| event.time != NEVER && event.identity != moved);
+    fn has_conflicts_reordered_in(&self, reversed: &EventLog<'_>, moved: EventIdentity) -> bool {
+        let mut compared = self.events_with_original_times(reversed);
+        compared.retain(|(event, _)| event.time != NEVER_TOOK_EFFECT && event.identity != moved);
         compared.sort_by_key(|(event, _)| event.time);
         // Two ranges overlap if one holds the other's first byte, so first bytes are the only locations needed.
         let accesses = compared.iter().filter_map(|(event, _)| event.step.access);
-        let mut memory: BTreeMap<u64, History> = accesses.map(|a| (a.bytes.start, History::default())).collect();
-        let mut objects: HashMap<Operand, History> = HashMap::new();
+        let mut memory: BTreeMap<u64, LatestAccessTimes> = accesses
+            .map(|a| (a.bytes.start, LatestAccessTimes::default()))
+            .collect();
+        let mut objects: HashMap<EventOperand, LatestAccessTimes> = HashMap::new();
         compared.iter().any(|&(event, original)| {
             let (thread, kind, operand, _) = event.identity;
             if let Some(access) = event.step.access {
                 let ByteRange { start, len } = access.bytes;
                 let mut covered = memory.range_mut(start..start.saturating_add(len));
-                return covered.any(|(_, history)| history.inverts(thread, access.kind.writes(), original));
+                return covered.any(|(_, history)| {
+                    history.add_access_and_detect_reordering(thread, access.kind.writes(), original)
+                });
             }
             matches!(kind, StepKind::Takes | StepKind::Gives)
-                && objects.entry(operand).or_default().inverts(thread, true, original)
+                && objects
+                    .entry(operand)
+                    .or_default()
+                    .add_access_and_detect_reordering(thread, true, original)
         })
     }
 
-    /// The events of `reversed` whose order this run constrains, each with its time in this run.
-    fn original_times<'r, 's>(&self, reversed: &'r EventLog<'s>) -> Vec<(&'r Event<'s>, Time)> {
-        let times: HashMap<Identity, Time> = self.events.iter().map(|e| (e.identity, e.time)).collect();
+    /// The events of `reversed` (the run in which the race was reversed) whose order this original run constrains, each with its time in
+    /// the original run.
+    fn events_with_original_times<'r, 's>(&self, reversed: &'r EventLog<'s>) -> Vec<(&'r TraceEvent<'s>, EventTime)> {
+        let times: HashMap<EventIdentity, EventTime> = self.events.iter().map(|e| (e.identity, e.time)).collect();
         // A thread that blocked stands at its wait. If the reversal spares it the wait, it has taken another path.
-        let is_reached = |event: &&Event<'_>| event.time != NEVER || event.step.kind == StepKind::Waits;
+        let is_reached =
+            |event: &&TraceEvent<'_>| event.time != NEVER_TOOK_EFFECT || event.step.kind == StepKind::Waits;
         // A thread that was preempted after an access which the reversed run skips goes beyond from the last one they share.
-        let in_reversed: HashSet<Identity> = reversed.events.iter().map(|e| e.identity).collect();
+        let in_reversed: HashSet<EventIdentity> = reversed.events.iter().map(|e| e.identity).collect();
         let failed = self.events.iter().filter(is_reached).max_by_key(|e| e.time);
-        let is_skipped = |event: &Event<'_>| {
+        let is_skipped = |event: &TraceEvent<'_>| {
             let may_go_on = failed.is_some_and(|failed| failed.step.thread != event.step.thread);
             may_go_on && event.step.access.is_some() && !in_reversed.contains(&event.identity)
         };
         let reached = self.events.iter().filter(is_reached).filter(|e| !is_skipped(e));
-        let last: HashMap<ThreadId, Identity> = reached.map(|e| (e.step.thread, e.identity)).collect();
+        let last: HashMap<ThreadId, EventIdentity> = reached.map(|e| (e.step.thread, e.identity)).collect();
         let mut beyond: HashMap<ThreadId, bool> = HashMap::new();
         let mut found = Vec::new();
         for event in &reversed.events {
             let last = last.get(&event.step.thread);
             let is_beyond = beyond.entry(event.step.thread).or_insert(last.is_none());
-            let time = times.get(&event.identity).copied().or(is_beyond.then_some(NEVER));
+            let time = times
+                .get(&event.identity)
+                .copied()
+                .or(is_beyond.then_some(NEVER_TOOK_EFFECT));
             found.extend(time.map(|time| (event, time)));
             *is_beyond |= last == Some(&event.identity);
         }
@@ -161,11 +173,12 @@ impl<'a> EventLog<'a> {
 
 /// For one memory location or object: the latest time in the original run among each thread's reads so far, and among its writes.
 #[derive(Default)]
-struct History(Vec<(ThreadId, bool, Time)>);
+struct LatestAccessTimes(Vec<(ThreadId, bool, EventTime)>);
 
-impl History {
-    /// Adds the next event of the reversed run. Returns whether an earlier one that conflicts with it originally came later.
-    fn inverts(&mut self, thread: ThreadId, writes: bool, original: Time) -> bool {
+impl LatestAccessTimes {
+    /// Adds the next event of the run in which the race was reversed. Returns whether an earlier event that conflicts with it came later in
+    /// the original run.
+    fn add_access_and_detect_reordering(&mut self, thread: ThreadId, writes: bool, original: EventTime) -> bool {
         match self.0.iter_mut().find(|(t, w, _)| (*t, *w) == (thread, writes)) {
             Some((.., latest)) => *latest = original.max(*latest),
             None => self.0.push((thread, writes, original)),
@@ -235,7 +248,7 @@ mod tests {
     fn drifts(original: &str, reversed: &str) -> bool {
         let (original, reversed) = (run(original), run(reversed));
         let [original, reversed] = [&original, &reversed].map(|run| EventLog::new(&run.0, run.1.iter()));
-        original.is_reordered_in(&reversed, original.events[1].identity)
+        original.has_conflicts_reordered_in(&reversed, original.events[1].identity)
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Proves the symptoms that runs have shown: failures, uses of freed blocks, and misuses of synchronisation.
 //!
-//! The plan of a run says how it differs from an ordinary execution, and thus what its proof has to try first.
+//! The plan of a run says how the run differs from one under the default schedule, and thus what its proof has to try first.
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
@@ -32,7 +32,7 @@ pub struct ProvenFailure {
 }
 
 impl ProvenFailure {
-    /// The failure that a proof ends with, if it has one.
+    /// Builds a proven failure from a reproduced run. `None` if that run did not fail.
     pub fn of(proof: Proof) -> Option<ProvenFailure> {
         let outcome = Outcome::of(&proof.run);
         Some(ProvenFailure {
@@ -70,7 +70,7 @@ pub fn happened(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<Option
 }
 
 /// The mode of a run without race detection that catches every double `free` and every fault in a freed block.
-fn plain_mode() -> Mode {
+fn mode_without_race_detection() -> Mode {
     plans::baseline().mode
 }
 
@@ -81,7 +81,7 @@ impl Judge<'_> {
         self.executor.submit(plan, run);
         let may_stall = plan.extension.second.stall_limit.is_none() && plan.extension.third.min_wait_ns == 0;
         if may_stall && is_stalled_failure(run) && self.baseline.harm(&Outcome::of(run)).is_some() {
-            let limited = self.limited(plan, self.stall_limit(run));
+            let limited = self.plan_with_stall_limit(plan, self.stall_limit_for_run(run));
             if let Some(again) = self.executor.try_run(&limited)? {
                 self.executor.submit(&limited, &again);
             }
@@ -89,8 +89,8 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// The failure that a run's outcome counts as, if any. A deadlock or a hang counts even if the baseline runs show it too.
-    pub fn harm(&self, run: &Run) -> Option<Harm> {
+    /// The failure that a run's outcome counts as, if any. A deadlock or a hang counts even if runs under the default schedule show it too.
+    pub fn failure_of_run(&self, run: &Run) -> Option<Harm> {
         match Outcome::of(run) {
             _ if freed_use::waits_in_freed_block(&run.records) => None,
             outcome @ Outcome::Deadlock => outcome.as_harm(),
@@ -99,18 +99,19 @@ impl Judge<'_> {
         }
     }
 
-    /// Proves the failure of this run, if it has one that can be reproduced and needs no long stall.
-    fn failure(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
-        let Some(harm) = self.harm(run).filter(|_| !is_stalled_failure(run)) else {
+    /// Proves the failure of this run, if it has one that can be reproduced and that does not depend on a runnable thread being delayed for
+    /// a long time.
+    fn reproduce_failure(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        let Some(harm) = self.failure_of_run(run).filter(|_| !is_stalled_failure(run)) else {
             return Ok(None);
         };
         let failure = happened(self.executor, plan, run)?.and_then(ProvenFailure::of);
         Ok(failure.map(|failure| ProvenFailure { harm, ..failure }))
     }
 
-    fn failure_under(&self, plan: &Plan) -> Result<Option<ProvenFailure>, RunError> {
+    fn run_and_reproduce_failure(&self, plan: &Plan) -> Result<Option<ProvenFailure>, RunError> {
         let run = self.executor.try_run(plan)?;
-        run.map_or(Ok(None), |run| self.failure(plan, &run))
+        run.map_or(Ok(None), |run| self.reproduce_failure(plan, &run))
     }
 
     /// Proves a [`Sign::Failure`]. The proven run may fail in another way, because a failure after a use of a freed block is reported as
@@ -119,26 +120,30 @@ impl Judge<'_> {
         if !choices(run).is_empty() {
             return self.prove_with_fewest_stale_reads(plan, run);
         }
-        let may_follow_free = self.harm(run).is_some_and(|harm| {
+        let may_follow_free = self.failure_of_run(run).is_some_and(|harm| {
             use HarmKind::{Abort, Deadlock, Hang, Signal};
             matches!(harm.kind, Signal | Abort | Deadlock | Hang)
         });
         let better = if plan.extension.reuses_blocks {
-            self.failure_under(&with_reuse(plan, false))?
+            self.run_and_reproduce_failure(&with_freed_block_reuse(plan, false))?
         } else if plan.mode.detects() && may_follow_free {
-            self.prove_freed_use(plan, run)?
+            self.prove_use_after_free(plan, run)?
         } else {
             None
         };
-        better.map_or_else(|| self.failure(plan, run), |failure| Ok(Some(failure)))
+        better.map_or_else(|| self.reproduce_failure(plan, run), |failure| Ok(Some(failure)))
     }
 
     /// Proves the failure of a detection run in a run that does not use the function bodies with race checks. Those bodies have larger
     /// stack frames, and freed blocks are not quarantined.
     pub fn prove_without_detection(&self, Example { plan, run }: &Example) -> Result<Option<ProvenFailure>, RunError> {
-        let (plain, default) = (self.plain_plan(plan, run), &self.baseline.fifo_plan);
-        for plan in [with_reuse(default, true), plain.clone(), with_reuse(&plain, true)] {
-            if let Some(failure) = self.failure_under(&plan)? {
+        let (plain, default) = (self.plan_without_race_detection(plan, run), &self.baseline.fifo_plan);
+        for plan in [
+            with_freed_block_reuse(default, true),
+            plain.clone(),
+            with_freed_block_reuse(&plain, true),
+        ] {
+            if let Some(failure) = self.run_and_reproduce_failure(&plan)? {
                 return Ok(Some(failure));
             }
         }
@@ -146,9 +151,9 @@ impl Judge<'_> {
     }
 
     /// The plan for a run without race detection that has the same schedule as `run`.
-    fn plain_plan(&self, plan: &Plan, run: &Run) -> Plan {
+    fn plan_without_race_detection(&self, plan: &Plan, run: &Run) -> Plan {
         let schedule = recorded_schedule(plan, &run.records);
-        let plain = self.rules.plan.scheduled(plain_mode(), schedule);
+        let plain = self.rules.plan.scheduled(mode_without_race_detection(), schedule);
         // The bound of a test that polls is lower than the usual one.
         match plan.extension.ending {
             ending @ Ending::Measured { .. } => plain.with_ending(ending),
@@ -156,22 +161,22 @@ impl Judge<'_> {
         }
     }
 
-    /// Proves a use of a freed block under the schedule of a detection run, in a run that quarantines freed blocks.
-    pub fn prove_freed_use(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
-        let plan = self.plain_plan(plan, run);
-        self.freed_use_in(&plan, &self.executor.run(&plan)?)
+    /// Proves a use after free by replaying the schedule of a run with race detection, in a run that quarantines freed heap blocks.
+    pub fn prove_use_after_free(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+        let plan = self.plan_without_race_detection(plan, run);
+        self.reproduce_use_after_free(&plan, &self.executor.run(&plan)?)
     }
 
     /// Proves the use of a freed block that this run ended with, if there is one and it can be reproduced.
-    pub(super) fn freed_use_in(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
+    pub(super) fn reproduce_use_after_free(&self, plan: &Plan, run: &Run) -> Result<Option<ProvenFailure>, RunError> {
         match Outcome::of(run) {
-            Outcome::FreedUse { .. } => self.failure(plan, run),
+            Outcome::FreedUse { .. } => self.reproduce_failure(plan, run),
             _ => Ok(None),
         }
     }
 
     /// The plan for a run that monitors the statements in `targets`, with the same schedule and stale reads as `run`.
-    pub fn watching(&self, plan: &Plan, run: &Run, targets: Targets) -> Plan {
+    pub fn replay_plan_monitoring_targets(&self, plan: &Plan, run: &Run, targets: Targets) -> Plan {
         Plan {
             mode: Mode::Confirm(targets),
             policy: recorded_schedule(plan, &run.records).policy,
@@ -187,24 +192,32 @@ impl Judge<'_> {
             ..Targets::default()
         };
         // With the quarantine, the same bug may end in another way.
-        let fails = |run: &Run| self.harm(run).is_some() && !is_stalled_failure(run);
+        let fails = |run: &Run| self.failure_of_run(run).is_some() && !is_stalled_failure(run);
         let end = BadEnd::of(run);
         let fails_alike = |run: &Run| BadEnd::of(run).same(&end) && !is_stalled_failure(run);
-        let fewest = match self.with_fewest(&self.watching(plan, run, atomics), choices(run), &fails)? {
-            None => self.with_fewest(plan, choices(run), &fails_alike)?,
+        let fewest = match self.minimise_stale_reads(
+            &self.replay_plan_monitoring_targets(plan, run, atomics),
+            choices(run),
+            &fails,
+        )? {
+            None => self.minimise_stale_reads(plan, choices(run), &fails_alike)?,
             fewest => fewest,
         };
-        fewest.map_or(Ok(None), |(plan, run)| self.failure(&plan, &run))
+        fewest.map_or(Ok(None), |(plan, run)| self.reproduce_failure(&plan, &run))
     }
 
     /// Proves a [`Sign::BaselineUse`]: a use of a freed block under the default schedule. The run in the result lists only that use.
-    pub fn prove_baseline_use(&self, sign: &Sign, example: &Example) -> Result<Option<ProvenFailure>, RunError> {
+    pub fn prove_default_schedule_freed_use(
+        &self,
+        sign: &Sign,
+        example: &Example,
+    ) -> Result<Option<ProvenFailure>, RunError> {
         let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
         let uses = |run: &Run| {
             let mut uses = run.records.baseline_uses.clone();
             uses.retain(|used| {
                 let (kind, place) = freed_use::key(used, &run.records);
-                sign.is_same(&Sign::BaselineUse(kind, place))
+                sign.is_same_symptom(&Sign::BaselineUse(kind, place))
             });
             uses
         };
@@ -217,17 +230,18 @@ impl Judge<'_> {
     }
 
     /// Proves a misuse of synchronisation, [`Sign::Misuse`], by repeating the run that showed it.
-    pub fn prove_misuse(&self, sign: &Sign, example: &Example) -> Result<Option<Proof>, RunError> {
+    pub fn prove_synchronisation_misuse(&self, sign: &Sign, example: &Example) -> Result<Option<Proof>, RunError> {
         let (plan, run) = self.with_end(example.plan.clone(), example.run.clone())?;
-        let shows = |run: &Run| (run.records.misuses.iter()).any(|misuse| sign.is_same(&Sign::of_misuse(misuse)));
+        let shows =
+            |run: &Run| (run.records.misuses.iter()).any(|misuse| sign.is_same_symptom(&Sign::of_misuse(misuse)));
         let repeated = repeat(self.executor, &plan, &run)?.filter(|repeated| shows(&run) && shows(&repeated.again));
         Ok(repeated.and_then(|repeated| repeated.proof(Evidence::Happened, shows)))
     }
 
-    /// Replays a run that was killed or stopped ([`Sign::Overdue`]) as far as it got, and continues under a fair schedule. The signs of the
-    /// new run go to the log.
-    pub fn continue_overdue(&self, Example { plan, run }: &Example) -> Result<Run, RunError> {
-        let mut plan = plans::continued_fairly(plan, run);
+    /// Replays a run that was killed or stopped ([`Sign::Overdue`]) as far as it got, and continues under a fair schedule. The symptoms
+    /// that the new run shows go to the executor's log.
+    pub fn continue_stopped_run_fairly(&self, Example { plan, run }: &Example) -> Result<Run, RunError> {
+        let mut plan = plans::replay_then_default_schedule(plan, run);
         plan.extension.second.max_steps = 0;
         let run = self.executor.run(&plan)?;
         self.submit(&plan, &run)?;
@@ -235,7 +249,7 @@ impl Judge<'_> {
     }
 }
 
-fn with_reuse(plan: &Plan, reuses_blocks: bool) -> Plan {
+fn with_freed_block_reuse(plan: &Plan, reuses_blocks: bool) -> Plan {
     let mut plan = plan.clone();
     plan.extension.reuses_blocks = reuses_blocks;
     plan

@@ -8,20 +8,25 @@ use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
 use crate::verdict::candidate::{meetings, unordered};
 use crate::verdict::judge::Judge;
-use crate::verdict::proof::{LockRemedy, Proof};
+use crate::verdict::proof::{Proof, ProvenLockingFix};
 use deadheat_model::{LockMode, ObjectKind, SiteId};
-use deadheat_wire::extension::AddedLock;
+use deadheat_wire::extension::InjectedLockLocation;
 use deadheat_wire::plan::{Plan, Targets};
 use deadheat_wire::record::{Held, Meeting, Memory, Step, StepKind, Witness};
 
 /// The maximum number of locks that are tried as a fix for one race.
-const MAX_LOCKS: usize = 3;
+const MAX_LOCKS_TRIED_AS_FIX: usize = 3;
 /// If a race makes the program fail, each possible fix is tested with this many times the usual number of runs.
-const FAILURE_FACTOR: u32 = 4;
+const HARMFUL_RACE_FIX_RUNS_MULTIPLIER: u32 = 4;
 
 impl Judge<'_> {
     /// Finds a change of locking that removes the race that `shown` proves. Each candidate change is tested with `runs` runs.
-    pub fn lock_remedy(&self, pair: &Targets, shown: &Proof, runs: u32) -> Result<Option<LockRemedy>, RunError> {
+    pub fn find_locking_fix(
+        &self,
+        pair: &Targets,
+        shown: &Proof,
+        runs: u32,
+    ) -> Result<Option<ProvenLockingFix>, RunError> {
         let met = meetings(pair, &shown.run)
             .next()
             .map(|m| (&m.arriving, &m.postponed, &m.memory, (m.process, m.step)));
@@ -35,40 +40,43 @@ impl Judge<'_> {
         };
         // A failure may only need a window between two accesses, which a lock at each of them leaves open.
         let runs = if Outcome::of(&shown.run).as_harm().is_some() {
-            FAILURE_FACTOR * runs
+            HARMFUL_RACE_FIX_RUNS_MULTIPLIER * runs
         } else {
             runs
         };
         let plans = || (0..runs).map(|number| self.rules.directed_or_walk(&targets, number));
-        for (lock, lacking) in missing_locks(a, b).chain(missing_locks(b, a)).take(MAX_LOCKS) {
-            let added = Some(place_of(lock, lacking, memory));
+        for (lock, lacking) in missing_locks(a, b)
+            .chain(missing_locks(b, a))
+            .take(MAX_LOCKS_TRIED_AS_FIX)
+        {
+            let added = Some(locate_lock_to_add(lock, lacking, memory));
             let with_lock = plans().map(|mut plan| {
                 plan.extension.third.added_lock = added;
                 plan
             });
-            if self.all_pass(pair, with_lock)? {
+            if self.all_runs_pass_without_race(pair, with_lock)? {
                 let holder = if lacking == a { b } else { a }.access.thread;
                 let traced = self.executor.run(&Plan {
                     trace: true,
                     ..shown.plan.clone()
                 })?;
                 let steps = traced.records.processes.get(process).map_or(&[][..], |own| &own.steps);
-                let takes = |own: &&Step| own.thread == holder && own.step <= step && acquires(own, lock);
-                return Ok(Some(LockRemedy {
+                let takes = |own: &&Step| own.thread == holder && own.step <= step && may_acquire_lock(own, lock);
+                return Ok(Some(ProvenLockingFix {
                     thread: lacking.access.thread,
                     lock: *lock,
                     unlock: None,
-                    taken: steps.iter().rfind(takes).map(|own| own.stack.clone()),
+                    acquired_at: steps.iter().rfind(takes).map(|own| own.stack.clone()),
                 }));
             }
         }
         match met.is_some() && Outcome::of(&shown.run).as_harm().is_none() {
-            true => self.early_unlock(pair, &shown.plan, plans()),
+            true => self.find_premature_unlock(pair, &shown.plan, plans()),
             false => Ok(None),
         }
     }
 
-    fn all_pass(&self, pair: &Targets, plans: impl Iterator<Item = Plan>) -> Result<bool, RunError> {
+    fn all_runs_pass_without_race(&self, pair: &Targets, plans: impl Iterator<Item = Plan>) -> Result<bool, RunError> {
         for plan in plans {
             let run = self.executor.run(&plan)?;
             let outcome = Outcome::of(&run);
@@ -81,17 +89,17 @@ impl Judge<'_> {
 
     /// Finds an unlock that comes too early and lets the other thread in. The same unlock must precede the same access at every occurrence
     /// of the race in all these runs.
-    fn early_unlock(
+    fn find_premature_unlock(
         &self,
         pair: &Targets,
         shown: &Plan,
         others: impl Iterator<Item = Plan>,
-    ) -> Result<Option<LockRemedy>, RunError> {
-        let mut remedy: Option<(LockRemedy, SiteId)> = None;
+    ) -> Result<Option<ProvenLockingFix>, RunError> {
+        let mut remedy: Option<(ProvenLockingFix, SiteId)> = None;
         for plan in [shown.clone()].into_iter().chain(others) {
             let run = self.executor.run(&Plan { trace: true, ..plan })?;
             for meeting in meetings(pair, &run) {
-                match unlock_before(steps_until(&run, meeting.process, meeting.step), meeting) {
+                match find_unlock_before_race(steps_until(&run, meeting.process, meeting.step), meeting) {
                     Some(found)
                         if remedy
                             .as_ref()
@@ -119,7 +127,7 @@ fn missing_locks<'w>(holding: &'w Witness, lacking: &'w Witness) -> impl Iterato
 }
 
 /// Whether a step may acquire this lock. A lock that is built from atomics is acquired by an access to its word.
-fn acquires(step: &Step, lock: &Held) -> bool {
+fn may_acquire_lock(step: &Step, lock: &Held) -> bool {
     let address = lock.object.address;
     match step.kind {
         StepKind::Takes => step.object.is_some_and(|(_, object)| object.address == address),
@@ -129,13 +137,13 @@ fn acquires(step: &Step, lock: &Held) -> bool {
 
 /// Where the runtime finds the lock to add: relative to the access if both lie in one heap block, and otherwise at a fixed address. A heap
 /// block may have another address in another schedule, and each such object has its own lock.
-fn place_of(lock: &Held, access: &Witness, memory: &Memory) -> AddedLock {
+fn locate_lock_to_add(lock: &Held, access: &Witness, memory: &Memory) -> InjectedLockLocation {
     let address = lock.object.address;
     match memory {
         Memory::Heap { start, len, .. } if address.wrapping_sub(*start) < *len => {
-            AddedLock::Beside(address.wrapping_sub(access.access.bytes.start) as i64)
+            InjectedLockLocation::Beside(address.wrapping_sub(access.access.bytes.start) as i64)
         }
-        _ => AddedLock::At(address),
+        _ => InjectedLockLocation::At(address),
     }
 }
 
@@ -151,8 +159,8 @@ fn steps_until(run: &Run, process: usize, step: u64) -> &[Step] {
 }
 
 /// If the last synchronisation of one of the two racing threads is an unlock, after which the other thread took that lock, returns the fix
-/// that moves this unlock, and the site of the unlocking thread's access.
-fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<(LockRemedy, SiteId)> {
+/// that moves this unlock, and the code location of the unlocking thread's racing access.
+fn find_unlock_before_race(steps: &[Step], meeting: &Meeting) -> Option<(ProvenLockingFix, SiteId)> {
     let of = |own: &Witness, other: &Witness| {
         let (thread, other) = (own.access.thread, other.access.thread);
         let at = steps
@@ -165,7 +173,7 @@ fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<(LockRemedy, SiteI
             |witness: &Witness| witness.access.thread == other && witness.held.iter().any(|held| held.object == object);
         let gives = |later: &Step| (later.thread, later.kind, later.object) == (other, StepKind::Gives, step.object);
         let was_taken = steps[at..].iter().any(gives) || holds(&meeting.arriving) || holds(&meeting.postponed);
-        let remedy = LockRemedy {
+        let remedy = ProvenLockingFix {
             thread,
             lock: Held {
                 kind,
@@ -173,7 +181,7 @@ fn unlock_before(steps: &[Step], meeting: &Meeting) -> Option<(LockRemedy, SiteI
                 mode: LockMode::Write,
             },
             unlock: Some(step.stack.clone()),
-            taken: None,
+            acquired_at: None,
         };
         (is_unlock && was_taken).then_some((remedy, own.access.site))
     };

@@ -8,7 +8,7 @@
 
 use crate::run::{Run, RunError};
 use crate::verdict::judge::Judge;
-use crate::verdict::limits::MAX_EXAMINED;
+use crate::verdict::limits::MAX_EXAMINED_ITEMS_PER_KIND;
 use crate::verdict::proof::Proof;
 use crate::verdict::weak::choices;
 use deadheat_model::MemoryOrder::{self, SequentiallyConsistent};
@@ -19,31 +19,32 @@ use std::collections::{BTreeSet, HashMap};
 use std::num::NonZeroU64;
 
 /// An atomic operation, and the stronger memory ordering that it needs.
-type Strengthened = (AtomicOperation, MemoryOrder);
+type OrderingUpgrade = (AtomicOperation, MemoryOrder);
 
-/// Maps an atomic operation to a number for its source statement and the key of this copy of the statement. Returns `None` if the statement
-/// cannot be changed.
-type Statement<'a> = &'a mut dyn FnMut(&AtomicOperation) -> Option<(NonZeroU64, u64)>;
+/// A callback that maps an atomic operation to a number for its source statement and the key of this inlined copy of the statement. It
+/// returns `None` if the statement cannot be changed.
+type SourceStatementResolver<'a> = &'a mut dyn FnMut(&AtomicOperation) -> Option<(NonZeroU64, u64)>;
 
-/// The maximum number of executions that add orderings to a proposed change. A finding that needs more gets no advice.
-const MAX_ROUNDS: usize = 12;
+/// The maximum number of counterexample runs that may each add stronger memory orderings to a proposed fix. A finding that needs more gets
+/// no advice.
+const MAX_STRENGTHENING_ROUNDS: usize = 12;
 /// The number of runs with random stale reads that must show the finding in the unchanged program, for the search to be trusted.
-const MIN_CONTROL_HITS: usize = 2;
-/// The search with changed orderings makes this many times the runs of the search without, if the test is cheap enough for `CHEAP_RUNS`
+const MIN_REPRODUCTIONS_WITHOUT_FIX: usize = 2;
+/// The search with changed orderings makes this many times the runs of the search without, if the test is cheap enough for `MIN_RUNS_OF_CHEAP_TEST`
 /// runs.
-const ACCEPTING_FACTOR: u32 = 8;
-const CHEAP_RUNS: u32 = 64;
-/// The probabilities of a stale read that the search uses, in units of 1/1024. `SWITCHES` has those of a thread switch.
-const CHANCES: [u32; 3] = [1024, 512, 900];
-const SWITCHES: [u32; 4] = [30, 100, 300, 500];
+const FIX_VALIDATION_RUNS_FACTOR: u32 = 8;
+const MIN_RUNS_OF_CHEAP_TEST: u32 = 64;
+/// The probabilities of a stale read that the search uses, in units of 1/1024. `THREAD_SWITCH_CHANCES` has those of a thread switch.
+const STALE_READ_CHANCES: [u32; 3] = [1024, 512, 900];
+const THREAD_SWITCH_CHANCES: [u32; 4] = [30, 100, 300, 500];
 
 /// The state of the search for memory orderings that remove one finding.
-struct Search<'a> {
+struct OrderingFixSearch<'a> {
     judge: Judge<'a>,
     model: MemoryModel,
     shows: &'a dyn Fn(&Run) -> bool,
     /// The plans that have shown the finding, with their stale reads listed explicitly.
-    known: Vec<Plan>,
+    failing_plans: Vec<Plan>,
     /// Pairs of a statement's number and the key of one inlined copy of it. A change of the source affects all copies.
     copies: BTreeSet<(u64, u64)>,
     /// The number of further runs that look for the finding under each change of orderings.
@@ -52,41 +53,45 @@ struct Search<'a> {
 
 impl Judge<'_> {
     /// The smallest set of stronger memory orderings found under which no run `shows` the finding. Empty if none was found.
-    pub fn strengthening(
+    pub fn find_stronger_orderings(
         &self,
         (shown, shows): (&Proof, &dyn Fn(&Run) -> bool),
         (model, runs): (MemoryModel, u32),
-        statement: Statement<'_>,
-    ) -> Result<Vec<Strengthened>, RunError> {
+        statement: SourceStatementResolver<'_>,
+    ) -> Result<Vec<OrderingUpgrade>, RunError> {
         let (judge, known) = (*self, Vec::new());
-        let mut search = Search {
+        let mut search = OrderingFixSearch {
             judge,
             model,
             shows,
-            known,
+            failing_plans: known,
             copies: BTreeSet::new(),
             runs,
         };
         let mut changes = Vec::new();
         let mut next = Some((shown.plan.clone(), shown.run.clone()));
         while let Some((plan, run)) = next {
-            let Some(weak) = run.records.weak.filter(|_| search.known.len() < MAX_ROUNDS) else {
+            let Some(weak) = run
+                .records
+                .weak
+                .filter(|_| search.failing_plans.len() < MAX_STRENGTHENING_ROUNDS)
+            else {
                 return Ok(Vec::new());
             };
-            let weak = search.by_statements(weak, statement);
-            let Some(more) = search.forbidding(&plan, &weak, &changes)? else {
+            let weak = search.rekey_by_source_statement(weak, statement);
+            let Some(more) = search.orderings_that_forbid_run(&plan, &weak, &changes)? else {
                 return Ok(Vec::new());
             };
             changes = more;
-            search.known.push(plan);
-            if search.known.len() == 1 && !search.can_find()? {
+            search.failing_plans.push(plan);
+            if search.failing_plans.len() == 1 && !search.can_reproduce_without_fix()? {
                 return Ok(Vec::new());
             }
-            next = search.counterexample(&changes)?;
+            next = search.find_minimal_counterexample(&changes)?;
         }
         for index in (0..changes.len()).rev() {
             let dropped = changes.remove(index);
-            if changes.is_empty() || search.finds(&changes)?.is_some() {
+            if changes.is_empty() || search.find_run_despite_fix(&changes)?.is_some() {
                 changes.insert(index, dropped);
             }
         }
@@ -94,8 +99,8 @@ impl Judge<'_> {
     }
 }
 
-impl Search<'_> {
-    fn under(&self, plan: &Plan, changes: &[Strengthened]) -> Plan {
+impl OrderingFixSearch<'_> {
+    fn plan_with_stronger_orderings(&self, plan: &Plan, changes: &[OrderingUpgrade]) -> Plan {
         let mut plan = plan.clone();
         if let Some(weak) = &mut plan.extension.weak {
             weak.model = self.model;
@@ -114,8 +119,9 @@ impl Search<'_> {
         plan
     }
 
-    /// Replaces the key of each operation by the number of its statement.
-    fn by_statements(&mut self, mut weak: WeakRun, statement: Statement<'_>) -> WeakRun {
+    /// Replaces the key of each atomic operation in `weak` by the number of its source statement, so that inlined copies of a statement are
+    /// treated as one.
+    fn rekey_by_source_statement(&mut self, mut weak: WeakRun, statement: SourceStatementResolver<'_>) -> WeakRun {
         let mut known = HashMap::new();
         let ends = weak
             .reads
@@ -127,60 +133,68 @@ impl Search<'_> {
                 .or_insert_with(|| statement(operation))
                 .map(|(number, key)| (number.get(), key));
             self.copies.extend(copy);
-            operation.key = copy.map_or(FIXED, |(number, _)| number);
+            operation.key = copy.map_or(UNCHANGEABLE_STATEMENT_ID, |(number, _)| number);
         }
         weak
     }
 
     /// A plan with random stale reads, and with either the schedule of a known execution or a random one, depending on `number`.
-    fn varied(&self, number: u32) -> Plan {
+    fn plan_with_random_stale_reads(&self, number: u32) -> Plan {
         let (index, seed) = (number as usize, self.judge.rules.seed.wrapping_add(number.into()));
-        let mut plan = self.known[index / 2 % self.known.len()].clone();
+        let mut plan = self.failing_plans[index / 2 % self.failing_plans.len()].clone();
         plan.policy = match number % 8 {
             0 | 4 => plan.policy,
             2 | 6 => Policy::Pos { seed },
             _ => Policy::Random {
                 seed,
-                switch: SWITCHES[index / 2 % SWITCHES.len()],
+                switch: THREAD_SWITCH_CHANCES[index / 2 % THREAD_SWITCH_CHANCES.len()],
             },
         };
         if let Some(weak) = &mut plan.extension.weak {
             weak.choices = Choices::Random {
                 seed,
-                chance: CHANCES[index % CHANCES.len()],
+                chance: STALE_READ_CHANCES[index % STALE_READ_CHANCES.len()],
             };
         }
         plan
     }
 
     /// Whether runs with random stale reads show the finding often enough in the unchanged program.
-    fn can_find(&self) -> Result<bool, RunError> {
+    fn can_reproduce_without_fix(&self) -> Result<bool, RunError> {
         let mut hits = 0;
         for number in (0..self.runs).take_while(|_| !self.judge.executor.stopped()) {
-            let run = self.judge.executor.run(&self.under(&self.varied(number), &[]))?;
+            let run = self
+                .judge
+                .executor
+                .run(&self.plan_with_stronger_orderings(&self.plan_with_random_stale_reads(number), &[]))?;
             hits += usize::from((self.shows)(&run));
-            if hits == MIN_CONTROL_HITS {
+            if hits == MIN_REPRODUCTIONS_WITHOUT_FIX {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// The number of runs that must miss the finding before a change is accepted. What a partial fix leaves of a bug is often rarer than
-    /// the whole bug.
-    fn accepting_runs(&self) -> u32 {
-        self.runs * if self.runs >= CHEAP_RUNS { ACCEPTING_FACTOR } else { 1 }
+    /// The number of runs that must miss the finding before a change of memory orderings is accepted as a fix. What a partial fix leaves of
+    /// a bug is often rarer than the whole bug.
+    fn runs_needed_to_accept_fix(&self) -> u32 {
+        self.runs
+            * if self.runs >= MIN_RUNS_OF_CHEAP_TEST {
+                FIX_VALIDATION_RUNS_FACTOR
+            } else {
+                1
+            }
     }
 
     /// Searches for a run that shows the finding in spite of these changed orderings.
-    fn finds(&self, changes: &[Strengthened]) -> Result<Option<(Plan, Run)>, RunError> {
+    fn find_run_despite_fix(&self, changes: &[OrderingUpgrade]) -> Result<Option<(Plan, Run)>, RunError> {
         let plans = self
-            .known
+            .failing_plans
             .iter()
             .cloned()
-            .chain((0..self.accepting_runs()).map(|number| self.varied(number)));
+            .chain((0..self.runs_needed_to_accept_fix()).map(|number| self.plan_with_random_stale_reads(number)));
         for plan in plans.take_while(|_| !self.judge.executor.stopped()) {
-            let plan = self.under(&plan, changes);
+            let plan = self.plan_with_stronger_orderings(&plan, changes);
             let run = self.judge.executor.run(&plan)?;
             if (self.shows)(&run) {
                 return Ok(Some((plan, run)));
@@ -191,26 +205,26 @@ impl Search<'_> {
 
     /// Searches for a run that shows the finding in spite of these changes, and reduces its stale reads. The run has the stacks of its
     /// operations.
-    fn counterexample(&self, changes: &[Strengthened]) -> Result<Option<(Plan, Run)>, RunError> {
-        let Some((plan, run)) = self.finds(changes)? else {
+    fn find_minimal_counterexample(&self, changes: &[OrderingUpgrade]) -> Result<Option<(Plan, Run)>, RunError> {
+        let Some((plan, run)) = self.find_run_despite_fix(changes)? else {
             return Ok(None);
         };
-        let fewest = self.judge.with_fewest(&plan, choices(&run), self.shows)?;
+        let fewest = self.judge.minimise_stale_reads(&plan, choices(&run), self.shows)?;
         Ok(fewest.or(Some((plan, run))))
     }
 
     /// Returns the `earlier` changes plus the fewest further ones that forbid this execution. Acquire and release orderings are tried
     /// first, then sequential consistency.
-    fn forbidding(
+    fn orderings_that_forbid_run(
         &self,
         plan: &Plan,
         weak: &WeakRun,
-        earlier: &[Strengthened],
-    ) -> Result<Option<Vec<Strengthened>>, RunError> {
-        let joined = |more: &[Strengthened]| {
-            let is_kept = |(known, _): &&Strengthened| more.iter().all(|(of, _)| of.key != known.key);
+        earlier: &[OrderingUpgrade],
+    ) -> Result<Option<Vec<OrderingUpgrade>>, RunError> {
+        let joined = |more: &[OrderingUpgrade]| {
+            let is_kept = |(known, _): &&OrderingUpgrade| more.iter().all(|(of, _)| of.key != known.key);
             // A run under a change reports the changed ordering, and the advice names that of the source.
-            let as_written = |(of, order): &Strengthened| {
+            let as_written = |(of, order): &OrderingUpgrade| {
                 let known = earlier.iter().find(|(known, _)| known.key == of.key);
                 (known.map_or(of, |(known, _)| known).clone(), *order)
             };
@@ -222,19 +236,22 @@ impl Search<'_> {
                     .chain(more.iter().map(as_written)),
             )
         };
-        let forbids = |more: &[Strengthened]| -> Result<bool, RunError> {
-            let run = self.judge.executor.run(&self.under(plan, &joined(more)))?;
+        let forbids = |more: &[OrderingUpgrade]| -> Result<bool, RunError> {
+            let run = self
+                .judge
+                .executor
+                .run(&self.plan_with_stronger_orderings(plan, &joined(more)))?;
             Ok(!(self.shows)(&run) && !self.judge.executor.stopped())
         };
         // The run may only have shown a further copy of a statement.
         if !earlier.is_empty() && forbids(&[])? {
             return Ok(Some(earlier.to_vec()));
         }
-        let operations = changeable(weak);
+        let operations = strengthenable_operations(weak);
         for is_sc in [false, true] {
             let wanted = |of: &AtomicOperation| match is_sc {
                 true => SequentiallyConsistent,
-                false => of.action.synchronising_order(),
+                false => of.action.strongest_non_seq_cst_order(),
             };
             let has = |of: &AtomicOperation| {
                 earlier
@@ -242,7 +259,7 @@ impl Search<'_> {
                     .any(|(known, order)| known.key == of.key && *order >= wanted(of))
             };
             let weaker = operations.iter().filter(|of| of.order < wanted(of) && !has(of));
-            let mut more: Vec<Strengthened> = weaker.map(|of| ((*of).clone(), wanted(of))).collect();
+            let mut more: Vec<OrderingUpgrade> = weaker.map(|of| ((*of).clone(), wanted(of))).collect();
             if more.is_empty() || !forbids(&more)? {
                 continue;
             }
@@ -258,14 +275,14 @@ impl Search<'_> {
     }
 }
 
-/// The statement number that is given to all statements that cannot be changed.
-const FIXED: u64 = 0;
+/// The number that stands for every source statement whose memory ordering cannot be changed.
+const UNCHANGEABLE_STATEMENT_ID: u64 = 0;
 
 /// The operations whose orderings could forbid a run's stale reads. The caller drops later entries first, so fences come first: one fence
 /// is a smaller change than two operations.
-fn changeable(weak: &WeakRun) -> Vec<&AtomicOperation> {
+fn strengthenable_operations(weak: &WeakRun) -> Vec<&AtomicOperation> {
     let mut operations: Vec<&AtomicOperation> = Vec::new();
-    let is_stale = |read: &deadheat_wire::weak::StaleRead| {
+    let is_stale = |read: &deadheat_wire::weak::WeakMemoryEffect| {
         read.missed.is_some() || matches!(read.load.action, AtomicAction::Load | AtomicAction::Store)
     };
     let ends = weak
@@ -276,10 +293,10 @@ fn changeable(weak: &WeakRun) -> Vec<&AtomicOperation> {
         .chain(weak.operations.iter().rev())
         .filter(|_| weak.reads.iter().any(is_stale))
     {
-        if operations.len() < MAX_EXAMINED
+        if operations.len() < MAX_EXAMINED_ITEMS_PER_KIND
             && !matches!(operation.action, AtomicAction::Wait | AtomicAction::Signal)
             && operations.iter().all(|known| known.key != operation.key)
-            && operation.key != FIXED
+            && operation.key != UNCHANGEABLE_STATEMENT_ID
         {
             operations.push(operation);
         }

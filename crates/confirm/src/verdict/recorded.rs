@@ -1,7 +1,7 @@
-//! Proof of many races at once, in the schedule in which detection saw them.
+//! Proves many races at once, by replaying the schedule in which the race detector saw them.
 //!
-//! Detection says that happens-before leaves two accesses unordered, but its checks are merged and hoisted, so that is no proof. The proof
-//! is one run of the same schedule that monitors the exact accesses of all these pairs, once it has been reproduced.
+//! The detector says that happens-before leaves two accesses unordered, but the compiler pass merges and hoists its checks, so that is no
+//! proof. The proof is one run of the same schedule that monitors the exact accesses of all these pairs, once it has been reproduced.
 //!
 //! A run that was stopped has no schedule hash to compare. It is made again, and told to end at its last observation.
 
@@ -17,12 +17,13 @@ use deadheat_model::Evidence;
 use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 
 impl Judge<'_> {
-    /// The plan of a run that watches these targets under this schedule.
-    fn scheduled(&self, schedule: &Scheduling, targets: Targets) -> Plan {
+    /// The plan of a run that follows this schedule and monitors the statements in `targets`.
+    fn plan_monitoring_targets(&self, schedule: &Scheduling, targets: Targets) -> Plan {
         self.rules.plan.scheduled(Mode::Confirm(targets), schedule.clone())
     }
 
-    /// Returns the run itself if it ended or observed nothing. Otherwise makes it again, so that it ends at its last observation.
+    /// Returns the run itself if it ended by itself or recorded no observation (such as a race or a use after free). Otherwise makes the
+    /// run again, so that it ends at its last observation and can be reproduced.
     pub(super) fn with_end(&self, mut plan: Plan, run: Run) -> Result<(Plan, Run), RunError> {
         let has_ended = run.records.ended.is_some() && !Outcome::of(&run).inconclusive();
         if has_ended || run.records.observations == 0 {
@@ -33,9 +34,9 @@ impl Judge<'_> {
         Ok((plan, run))
     }
 
-    /// Finds out whether one access of a proven pair waits for the other. It makes a run directed at the pair, with the other settings of
-    /// the plan `rest`, which ends as soon as it shows the pair.
-    pub fn test_sequence(&self, case: &mut Case, rest: &Plan) -> Result<(), RunError> {
+    /// Finds out whether one access of a proven race waits for the other, and stores that in `case`. Makes a run that tries to pause both
+    /// threads at the accesses and ends as soon as it shows the pair. Its other settings are those of the plan `rest`.
+    pub fn check_if_accesses_are_sequential(&self, case: &mut Case, rest: &Plan) -> Result<(), RunError> {
         let directed = self.rules.directed(&case.targets, 0);
         let mut plan = Plan {
             mode: directed.mode,
@@ -56,13 +57,13 @@ impl Judge<'_> {
     ///
     /// A run that ends early may leave some candidates for a later call. If it has made two thirds of the `whole` steps of a complete run,
     /// one more run that shows them all costs less than a repetition for each.
-    pub fn prove_recorded(
+    pub fn prove_races_by_replay(
         &self,
         cases: &mut [&mut Case],
         schedule: &Scheduling,
         whole: Option<u64>,
     ) -> Result<(), RunError> {
-        let mut plan = self.scheduled(schedule, joined(cases));
+        let mut plan = self.plan_monitoring_targets(schedule, joined(cases));
         let Some(mut run) = self.executor.try_run(&plan)? else {
             return Ok(());
         };

@@ -1,7 +1,10 @@
-//! Turns typed closures into the operations of a [`Definition`].
+//! Turns typed closures into the operations of a [`TestDefinition`].
 
 use crate::argument::Argument;
-use crate::definition::{Body, Definition, Holdings, Maker, Object, Usage};
+use crate::definition::{
+    HandleFactory, ObjectsAvailableToThread, OperationFn, OperationOwnershipSignature, TestDefinition,
+    TypeErasedTestObject,
+};
 use crate::future::{block_on, poll_once};
 use crate::protocol::description::Kind;
 use crate::protocol::history::PENDING;
@@ -10,32 +13,39 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::Poll;
 
-/// Gets the receiver of this kind from a thread's holdings.
-type Access<T> = fn(&mut Holdings, usize) -> Option<T>;
+/// A function that fetches an operation's receiver (the shared object, a handle or a guard) from the objects of a thread, by the index of
+/// its kind.
+type ReceiverAccessor<T> = fn(&mut ObjectsAvailableToThread, usize) -> Option<T>;
 
-/// The result of an operation that has none.
-const UNIT: &str = "()";
+/// The result text of an operation that returns nothing.
+const UNIT_RESULT_TEXT: &str = "()";
 
-/// What is left of a future that has completed without a guard.
-struct Completed;
+/// A placeholder that a thread holds in place of a future that has completed without producing a guard.
+struct CompletedFuture;
 
-/// A test under construction, and the kind whose operations are being listed.
-pub(super) struct Scope {
-    pub definition: Definition,
+/// A test under construction, and the kind of receiver (shared object, handle or guard) whose operations are being listed.
+pub(super) struct OperationListBuilder {
+    pub definition: TestDefinition,
     pub kind: usize,
-    /// What the names of these operations begin with.
+    /// The prefix of the names of the operations that are being listed, such as `sender.`.
     pub prefix: String,
 }
 
-/// Printing reads the result, and the result is dropped within its call.
-fn text(result: impl Debug) -> String {
+/// Formats an operation's result with `Debug`. This reads the result and drops it, both within the operation's call.
+fn format_result(result: impl Debug) -> String {
     format!("{result:?}")
 }
 
-impl Scope {
+impl OperationListBuilder {
     #[track_caller]
-    fn add<A: Argument>(&mut self, name: &str, consumes: bool, produces: Option<usize>, body: Body) {
-        let usage = Usage {
+    fn register_operation<A: Argument>(
+        &mut self,
+        name: &str,
+        consumes: bool,
+        produces: Option<usize>,
+        body: OperationFn,
+    ) {
+        let usage = OperationOwnershipSignature {
             receiver: self.kind,
             consumes,
             produces,
@@ -44,46 +54,61 @@ impl Scope {
             .add_operation(format!("{}{name}", self.prefix), usage, A::domains(), body);
     }
 
-    /// Lists the operations of another kind, and adds its `drop`.
+    /// Lets `list` add the operations of another kind of receiver (a handle or a guard), with `name` as their prefix, and adds its `drop`
+    /// operation.
     #[track_caller]
-    pub fn within(self, kind: usize, name: &str, list: impl FnOnce(Scope) -> Scope) -> Scope {
-        let mut inner = list(Scope {
+    pub fn within(
+        self,
+        kind: usize,
+        name: &str,
+        list: impl FnOnce(OperationListBuilder) -> OperationListBuilder,
+    ) -> OperationListBuilder {
+        let mut inner = list(OperationListBuilder {
             definition: self.definition,
             kind,
             prefix: format!("{name}."),
         });
-        inner.add::<()>(
+        inner.register_operation::<()>(
             "drop",
             true,
             None,
-            Box::new(move |holdings, _| holdings.own[kind].take().map(|_| UNIT.into())),
+            Box::new(move |holdings, _| holdings.own[kind].take().map(|_| UNIT_RESULT_TEXT.into())),
         );
-        Scope {
+        OperationListBuilder {
             definition: inner.definition,
             ..self
         }
     }
 
     #[track_caller]
-    pub fn derived(mut self, name: &str, maker: impl Fn() -> Maker, list: impl FnOnce(Scope) -> Scope) -> Scope {
+    pub fn derived(
+        mut self,
+        name: &str,
+        maker: impl Fn() -> HandleFactory,
+        list: impl FnOnce(OperationListBuilder) -> OperationListBuilder,
+    ) -> OperationListBuilder {
         let kind = self.definition.add_kind(Kind::Derived(self.kind), Some(maker()));
-        let usage = Usage {
+        let usage = OperationOwnershipSignature {
             receiver: self.kind,
             consumes: false,
             produces: Some(kind),
         };
-        self.definition
-            .add_operation(format!("{name}.new"), usage, Vec::new(), replacing(kind, maker()));
+        self.definition.add_operation(
+            format!("{name}.new"),
+            usage,
+            Vec::new(),
+            handle_replacing_operation(kind, maker()),
+        );
         self.within(kind, name, list)
     }
 
     #[track_caller]
-    pub fn cloneable(&mut self, maker: impl Fn() -> Maker) {
+    pub fn cloneable(&mut self, maker: impl Fn() -> HandleFactory) {
         let kind = self.kind;
         if self.definition.description.kinds[kind] == Kind::Unique {
             (self.definition.description.kinds[kind], self.definition.makers[kind]) = (Kind::Cloneable, Some(maker()));
         }
-        self.add::<()>("clone", false, Some(kind), replacing(kind, maker()));
+        self.register_operation::<()>("clone", false, Some(kind), handle_replacing_operation(kind, maker()));
     }
 
     #[track_caller]
@@ -91,13 +116,14 @@ impl Scope {
         &mut self,
         name: &str,
         consumes: bool,
-        access: Access<T>,
+        access: ReceiverAccessor<T>,
         body: impl Fn(T, A) -> R + Send + Sync + 'static,
     ) {
         let kind = self.kind;
-        let body: Body =
-            Box::new(move |holdings, numbers| Some(text(body(access(holdings, kind)?, A::from_numbers(numbers)))));
-        self.add::<A>(name, consumes, None, body);
+        let body: OperationFn = Box::new(move |holdings, numbers| {
+            Some(format_result(body(access(holdings, kind)?, A::from_numbers(numbers))))
+        });
+        self.register_operation::<A>(name, consumes, None, body);
     }
 
     #[track_caller]
@@ -105,17 +131,17 @@ impl Scope {
         mut self,
         name: &str,
         success: &'static str,
-        access: Access<T>,
+        access: ReceiverAccessor<T>,
         acquire: impl Fn(T, A) -> Option<G> + Send + Sync + 'static,
-        list: impl FnOnce(Scope) -> Scope,
-    ) -> Scope {
+        list: impl FnOnce(OperationListBuilder) -> OperationListBuilder,
+    ) -> OperationListBuilder {
         let (kind, guard) = (self.kind, self.definition.add_kind(Kind::Guard, None));
-        let body: Body = Box::new(move |holdings, numbers| {
+        let body: OperationFn = Box::new(move |holdings, numbers| {
             holdings.own[guard] =
                 acquire(access(holdings, kind)?, A::from_numbers(numbers)).map(|guard| Box::new(guard) as _);
             Some(if holdings.own[guard].is_some() { success } else { "None" }.into())
         });
-        self.add::<A>(name, false, Some(guard), body);
+        self.register_operation::<A>(name, false, Some(guard), body);
         let name = format!("{}{name}", self.prefix);
         self.within(guard, &name, list)
     }
@@ -127,25 +153,26 @@ impl Scope {
         self,
         name: &str,
         consumes: bool,
-        access: Access<T>,
+        access: ReceiverAccessor<T>,
         start: impl Fn(T, A) -> F + Send + Sync + 'static,
-    ) -> Scope {
-        self.starting(name, consumes, access, start, |scope| {
-            scope.polling::<F>(true, |output| (text(output), None))
+    ) -> OperationListBuilder {
+        self.add_future_start_operation(name, consumes, access, start, |scope| {
+            scope.add_poll_and_await_operations::<F>(true, |output| (format_result(output), None))
         })
     }
 
-    /// The same for a future that may give a guard. The guard takes the future's place, so `NAME.await` releases nothing.
+    /// Adds the operations of a future that may produce a guard, beginning with `NAME.start`. The guard takes the future's place, so
+    /// `NAME.await` releases nothing.
     #[track_caller]
     pub fn future_guard<T: 'static, A: Argument, G: 'static, F: Future<Output = Option<G>> + 'static>(
         self,
         name: &str,
-        access: Access<T>,
+        access: ReceiverAccessor<T>,
         start: impl Fn(T, A) -> F + Send + Sync + 'static,
-        list: impl FnOnce(Scope) -> Scope,
-    ) -> Scope {
-        self.starting(name, false, access, start, |scope| {
-            list(scope.polling::<F>(false, |output| match output {
+        list: impl FnOnce(OperationListBuilder) -> OperationListBuilder,
+    ) -> OperationListBuilder {
+        self.add_future_start_operation(name, false, access, start, |scope| {
+            list(scope.add_poll_and_await_operations::<F>(false, |output| match output {
                 Some(guard) => ("Some".into(), Some(Box::new(guard))),
                 None => ("None".into(), None),
             }))
@@ -153,70 +180,71 @@ impl Scope {
     }
 
     #[track_caller]
-    fn starting<T: 'static, A: Argument, F: Future + 'static>(
+    fn add_future_start_operation<T: 'static, A: Argument, F: Future + 'static>(
         mut self,
         name: &str,
         consumes: bool,
-        access: Access<T>,
+        access: ReceiverAccessor<T>,
         start: impl Fn(T, A) -> F + Send + Sync + 'static,
-        list: impl FnOnce(Scope) -> Scope,
-    ) -> Scope {
+        list: impl FnOnce(OperationListBuilder) -> OperationListBuilder,
+    ) -> OperationListBuilder {
         let (kind, started) = (self.kind, self.definition.add_kind(Kind::Guard, None));
-        let body: Body = Box::new(move |holdings, numbers| {
+        let body: OperationFn = Box::new(move |holdings, numbers| {
             let future = start(access(holdings, kind)?, A::from_numbers(numbers));
             holdings.own[started] = Some(Box::new(Box::pin(future)));
-            Some(UNIT.into())
+            Some(UNIT_RESULT_TEXT.into())
         });
-        self.add::<A>(&format!("{name}.start"), consumes, Some(started), body);
+        self.register_operation::<A>(&format!("{name}.start"), consumes, Some(started), body);
         let name = format!("{}{name}", self.prefix);
         self.within(started, &name, list)
     }
 
-    /// Adds `poll` and `await`. `finish` turns the output into the call's result, and the object that the thread keeps.
-    fn polling<F: Future + 'static>(
+    /// Adds the `poll` and `await` operations of a future. `finish` turns the future's output into the call's result and the object that
+    /// the thread keeps.
+    fn add_poll_and_await_operations<F: Future + 'static>(
         mut self,
         releases: bool,
-        finish: fn(F::Output) -> (String, Option<Object>),
-    ) -> Scope {
+        finish: fn(F::Output) -> (String, Option<TypeErasedTestObject>),
+    ) -> OperationListBuilder {
         let kind = self.kind;
-        let complete = move |holdings: &mut Holdings, output| {
+        let complete = move |holdings: &mut ObjectsAvailableToThread, output| {
             // The future is dropped before its output.
             holdings.own[kind] = None;
             let (result, kept) = finish(output);
-            holdings.own[kind] = kept.or_else(|| Some(Box::new(Completed)));
+            holdings.own[kind] = kept.or_else(|| Some(Box::new(CompletedFuture)));
             result
         };
-        let poll: Body = Box::new(move |holdings, _| {
+        let poll: OperationFn = Box::new(move |holdings, _| {
             Some(match poll_once(holdings.exclusive::<Pin<Box<F>>>(kind)?.as_mut()) {
                 Poll::Ready(output) => complete(holdings, output),
                 Poll::Pending => PENDING.into(),
             })
         });
-        self.add::<()>("poll", false, None, poll);
+        self.register_operation::<()>("poll", false, None, poll);
         // A future may be pending without a reason, if it wakes its task later.
         let operations = &mut self.definition.description.operations;
         operations
             .last_mut()
             .into_iter()
             .for_each(|poll| poll.failures.push(PENDING.into()));
-        let wait: Body = Box::new(move |holdings, _| {
+        let wait: OperationFn = Box::new(move |holdings, _| {
             let output = block_on(holdings.exclusive::<Pin<Box<F>>>(kind)?.as_mut());
             Some(complete(holdings, output))
         });
-        self.add::<()>("await", releases, None, wait);
+        self.register_operation::<()>("await", releases, None, wait);
         self
     }
 }
 
 /// The operation that makes a new handle, and drops the thread's old one.
-fn replacing(kind: usize, make: Maker) -> Body {
+fn handle_replacing_operation(kind: usize, make: HandleFactory) -> OperationFn {
     Box::new(move |holdings, _| {
         holdings.own[kind] = Some(make(holdings)?);
-        Some(UNIT.into())
+        Some(UNIT_RESULT_TEXT.into())
     })
 }
 
-/// The methods that the shared object and handles have in common.
+/// Defines the builder methods that add operations and that the shared object (`Test`) and handles (`Handle`) have in common.
 macro_rules! operations {
     ($receiver:ty, $access:expr) => {
         /// An operation, which may block. Its result is compared as `Debug` prints it.
@@ -246,7 +274,7 @@ macro_rules! operations {
             self.future_with(name, move |receiver, ()| start(receiver))
         }
 
-        /// The same with an [`Argument`].
+        /// Adds an operation that takes an [`Argument`] and returns a future.
         #[track_caller]
         pub fn future_with<A: Argument, F: Future<Output: Debug> + 'static>(
             self,
@@ -268,7 +296,8 @@ macro_rules! operations {
             self.future_guard_with(name, move |receiver, ()| start(receiver), list)
         }
 
-        /// The same with an [`Argument`].
+        /// Adds an operation that takes an [`Argument`] and returns a future that may produce a guard, as that of an asynchronous lock
+        /// does.
         #[track_caller]
         pub fn future_guard_with<A: Argument, G: 'static, F: Future<Output = Option<G>> + 'static>(
             self,
@@ -291,7 +320,7 @@ macro_rules! operations {
             self.guard_with(name, move |receiver, ()| acquire(receiver), list)
         }
 
-        /// The same with an [`Argument`].
+        /// Adds an operation that takes an [`Argument`] and returns a guard, which the thread keeps for the operations that `list` gives.
         #[track_caller]
         pub fn guard_with<A: Argument, G: 'static>(
             self,
@@ -319,7 +348,7 @@ macro_rules! operations {
             self.try_guard_with(name, move |receiver, ()| acquire(receiver), list)
         }
 
-        /// The same with an [`Argument`].
+        /// Adds an operation that takes an [`Argument`] and may return a guard. Its result is `Some` or `None`.
         #[track_caller]
         pub fn try_guard_with<A: Argument, G: 'static>(
             self,
@@ -337,7 +366,7 @@ macro_rules! operations {
     };
 }
 
-/// The methods that handles and guards have in common.
+/// Defines the builder methods for operations that consume their receiver, which handles and guards have in common.
 macro_rules! owned_operations {
     ($owned:ty) => {
         /// An operation that takes its receiver by value.
@@ -346,7 +375,7 @@ macro_rules! owned_operations {
             self.consume_with(name, move |receiver, ()| body(receiver))
         }
 
-        /// The same with an [`Argument`].
+        /// Adds an operation that takes its receiver by value, and an [`Argument`].
         #[track_caller]
         pub fn consume_with<A: Argument, R: Debug>(
             mut self,

@@ -1,81 +1,83 @@
-//! A test's operations and rules, and their text. Each line has a keyword and fields, separated by tabs.
+//! The description that a generated test sends to deadheat: its operations and checking rules, and their text form. Each line has a keyword
+//! and fields, separated by tabs.
 
 use std::fmt;
 
-/// The first line of a description.
-const HEADER: &str = "deadheat-api\t1";
-/// What this copy of the crate can do. Users commit their copies, so deadheat also serves those that state no revision. From 2 on, a
-/// thread can make calls while it has guards, and a test makes [single serial runs](super::ORDER).
+/// The first line in the text form of a test's description: the format's name and version.
+const DESCRIPTION_HEADER_LINE: &str = "deadheat-api\t1";
+/// The protocol revision that this copy of the crate implements. Users commit their copies, so deadheat also serves those that state no
+/// revision. From 2 on, a thread can make calls while it has guards, and a test makes [single serial runs](super::ORDER).
 pub const REVISION: u32 = 2;
 
-/// The numbers from which an argument is made.
+/// The set of small numbers from which an argument of an operation is generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Domain {
-    /// One of these, both included. The first ones are used most.
+    /// Any number from the first to the second, both included. The lower ones are generated most often.
     Range(u8, u8),
-    /// A number that no other such argument of the scenario has.
+    /// A number that no other `Unique` argument in the same scenario (set of generated calls) has.
     Unique,
 }
 
-/// What operations are called on. The first kind of a test is its shared object.
+/// A kind of object that operations are called on: the shared object, a handle or a guard. The first kind of a test is its shared object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// All threads use it.
+    /// The object that all threads share.
     Shared,
     /// A handle that only one thread can have.
     Unique,
     /// A handle of which each thread gets a clone.
     Cloneable,
-    /// A handle that is made for each thread from the object of this earlier kind.
+    /// A handle that is made for each thread from another object. The number is the index of that object's kind, which comes earlier.
     Derived(usize),
     /// A guard or a pending future. A call acts on the newest one of its kind that the thread has.
     Guard,
 }
 
-/// One operation.
+/// The description of one operation that a generated test can call, such as `push`: its name, receiver, arguments and checking rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Its name, with those of its handle and guard in front.
+    /// The operation's name, with the names of its handle and guard in front, as in `sender.send`.
     pub name: String,
-    /// The kind that it is called on.
+    /// The index of the kind of object (shared object, handle or guard) that the operation is called on.
     pub receiver: usize,
-    /// The receiver is gone afterwards.
+    /// Whether the operation consumes the object that it is called on.
     pub consumes: bool,
-    /// The kind of which it gives the thread a new object.
+    /// The index of the kind of handle or guard that the operation gives to the calling thread, if any.
     pub produces: Option<usize>,
-    /// Its arguments.
+    /// The allowed values of each of the operation's arguments.
     pub arguments: Vec<Domain>,
-    /// Its result is not compared.
+    /// Whether the operation's results are ignored when concurrent and serial runs are compared.
     pub is_ignored: bool,
-    /// A call whose result begins with one of these may count as not made.
+    /// Prefixes of results that mean an allowed spurious failure. A call whose result begins with one may be treated as if it was never
+    /// made.
     pub failures: Vec<String>,
-    /// A call may stay blocked although it would return if it were started afresh.
+    /// Whether a call may stay blocked even though the same call would return if it were started again.
     pub may_block: bool,
 }
 
-/// A generated test, without its code.
+/// The description of a generated test that is sent to deadheat: its objects, operations and checking rules, without their code.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Description {
-    /// See [`REVISION`].
+    /// The protocol revision of the copy of `deadheat-api` that the test uses. See [`REVISION`].
     pub revision: u32,
-    /// The names of the constructors after the first.
+    /// The names of the test's additional constructors. The first constructor has no name and is not listed.
     pub constructors: Vec<String>,
-    /// The source file that defines it, as the compiler names it.
+    /// The source file that defines the test, as the compiler names it.
     pub file: String,
-    /// The lines of its constructor and of its `run`.
+    /// The source lines of the test's constructor and of its call to `run`.
     pub lines: (u32, u32),
-    /// See [`Kind`].
+    /// The kinds of object that the operations are called on. The first is the shared object, and the others are handles and guards.
     pub kinds: Vec<Kind>,
-    /// See [`Operation`].
+    /// The operations that the test's threads can call.
     pub operations: Vec<Operation>,
-    /// Payloads may outlive the structure.
+    /// Whether `Payload` values may stay undropped after the structure is dropped, without being reported as a leak.
     pub may_leak: bool,
-    /// The only scenarios to try, if the test names any.
+    /// The scenarios (calls of each thread) that the test writes out, as text. If there are any, only they are tried.
     pub scenarios: Vec<String>,
 }
 
 impl Description {
-    /// The number of the operation with this name.
+    /// The index of the operation with this name.
     pub fn find(&self, name: &str) -> Option<usize> {
         self.operations.iter().position(|operation| operation.name == name)
     }
@@ -85,13 +87,13 @@ impl Description {
         self.kinds[kind] == Kind::Guard
     }
 
-    /// Reads the text. None if it is damaged, or of another version.
+    /// Parses a test's description from its text form. `None` if the text is damaged, or of another version.
     pub fn parse(text: &str) -> Option<Description> {
         let mut lines = text.lines();
-        lines.next().filter(|line| *line == HEADER)?;
+        lines.next().filter(|line| *line == DESCRIPTION_HEADER_LINE)?;
         let mut description = Description::default();
         for line in lines {
-            description.add(&line.split('\t').collect::<Vec<_>>())?;
+            description.parse_description_line(&line.split('\t').collect::<Vec<_>>())?;
         }
         let is_kind = |kind: usize| kind < description.kinds.len();
         let fits = |operation: &Operation| is_kind(operation.receiver) && operation.produces.map_or(true, is_kind);
@@ -99,7 +101,7 @@ impl Description {
         is_whole.then_some(description)
     }
 
-    fn add(&mut self, fields: &[&str]) -> Option<()> {
+    fn parse_description_line(&mut self, fields: &[&str]) -> Option<()> {
         match *fields {
             ["source", first, last, file] => {
                 (self.lines, self.file) = ((first.parse().ok()?, last.parse().ok()?), file.into())
@@ -152,10 +154,10 @@ impl fmt::Display for Description {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{HEADER}\nsource\t{}\t{}\t{}",
+            "{DESCRIPTION_HEADER_LINE}\nsource\t{}\t{}\t{}",
             self.lines.0,
             self.lines.1,
-            one_line(&self.file)
+            replace_tabs_and_newlines(&self.file)
         )?;
         writeln!(f, "revision\t{}", self.revision)?;
         self.constructors
@@ -178,7 +180,7 @@ impl fmt::Display for Description {
         }
         self.scenarios
             .iter()
-            .try_for_each(|text| writeln!(f, "scenario\t{}", one_line(text)))
+            .try_for_each(|text| writeln!(f, "scenario\t{}", replace_tabs_and_newlines(text)))
     }
 }
 
@@ -199,10 +201,10 @@ impl fmt::Display for Operation {
         }
         self.failures
             .iter()
-            .try_for_each(|result| writeln!(f, "failure\t{}", one_line(result)))
+            .try_for_each(|result| writeln!(f, "failure\t{}", replace_tabs_and_newlines(result)))
     }
 }
 
-fn one_line(text: &str) -> String {
+fn replace_tabs_and_newlines(text: &str) -> String {
     text.replace(['\t', '\n', '\r'], " ")
 }

@@ -1,46 +1,47 @@
-//! Random scenarios, and the smaller ones that shrinking tries.
+//! Generates random scenarios (the calls that each thread of a test makes), and the smaller ones that shrinking tries.
 //!
-//! Scenarios grow and shrink by *steps*: a call, with the calls on its guard if it makes one.
+//! Scenarios grow and shrink by *steps*. A step is a call, with the calls on its guard if it makes one.
 
 use super::description::{Description, Domain, Kind, Operation};
 use super::guards;
 use super::scenario::{Call, Scenario};
 
-/// The most calls on a guard before its release.
-const GUARD_CALLS: usize = 2;
-/// The random steps that are tried for one place.
-const ATTEMPTS: usize = 16;
-/// One of this many steps may be placed where its thread has a guard.
-const NESTED: usize = 2;
+/// The maximum number of calls that are generated on a guard before it is released.
+const MAX_CALLS_PER_GUARD: usize = 2;
+/// The maximum number of random attempts to insert a valid call into a scenario, before giving up.
+const MAX_INSERTION_ATTEMPTS: usize = 16;
+/// A generated call that would be inserted where its thread holds a guard is accepted with a probability of 1/N.
+const CALL_WHILE_HOLDING_GUARD_ONE_IN_N: usize = 2;
 
-/// A source of scenarios for one test.
+/// A random generator of scenarios (the calls that each thread makes) for one test.
 #[derive(Clone, Debug)]
 pub struct Generator<'a> {
     test: &'a Description,
-    state: u64,
+    random_state: u64,
     /// How often each operation is chosen, relative to the others.
     pub weights: Vec<usize>,
 }
 
 impl<'a> Generator<'a> {
-    /// The same seed gives the same scenarios.
+    /// Creates a generator of random scenarios for a test. The same seed gives the same scenarios.
     pub fn new(test: &'a Description, seed: u64) -> Generator<'a> {
         Generator {
             test,
-            state: seed,
+            random_state: seed,
             weights: vec![1; test.operations.len()],
         }
     }
 
     /// A random number below `bound`, by SplitMix64.
     pub fn below(&mut self, bound: usize) -> usize {
-        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.state ^ self.state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        self.random_state = self.random_state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.random_state ^ self.random_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         ((mixed ^ mixed >> 31) % bound.max(1) as u64) as usize
     }
 
-    /// A scenario with this many steps in each part. None if none was found, as with more threads than handles.
+    /// Generates a scenario with this many steps (calls, each with the calls on its guard) before the threads, in each thread, and after
+    /// them. `None` if none was found, as with more threads than handles.
     pub fn scenario(&mut self, steps: &[usize]) -> Option<Scenario> {
         let mut scenario = Scenario::empty(steps.len() - 2);
         if !self.test.constructors.is_empty() {
@@ -55,15 +56,16 @@ impl<'a> Generator<'a> {
         Some(scenario.normalised(self.test))
     }
 
-    /// The scenario with one more step somewhere in this part.
+    /// A copy of the scenario with one more random call, and the calls on its guard, in this part (a thread, or the calls before or after
+    /// the threads). `None` if no valid one was found.
     pub fn grown(&mut self, scenario: &Scenario, part: usize) -> Option<Scenario> {
-        (0..ATTEMPTS).find_map(|_| {
+        (0..MAX_INSERTION_ATTEMPTS).find_map(|_| {
             let test = self.test;
-            let operation = self.choose(|own| !test.is_guard(own.receiver))?;
+            let operation = self.choose_random_operation(|own| !test.is_guard(own.receiver))?;
             let (step, at) = (self.step(operation), self.below(scenario.parts[part].len() + 1));
             let mut grown = scenario.clone();
             let is_inside = guards::of(&scenario.parts[part][..at], test).is_none();
-            if is_inside && (test.revision < 2 || self.below(NESTED) > 0) {
+            if is_inside && (test.revision < 2 || self.below(CALL_WHILE_HOLDING_GUARD_ONE_IN_N) > 0) {
                 return None;
             }
             grown.parts[part].splice(at..at, step);
@@ -71,33 +73,35 @@ impl<'a> Generator<'a> {
         })
     }
 
-    /// A call of this operation, and what follows it if it makes a guard.
+    /// Generates a call of this operation. If the call makes a guard or future, random calls on that object follow, up to its release.
     pub fn step(&mut self, operation: usize) -> Vec<Call> {
-        let (test, mut calls) = (self.test, vec![self.call(operation)]);
+        let (test, mut calls) = (self.test, vec![self.call_with_random_arguments(operation)]);
         let mut guard = test.operations[operation]
             .produces
             .filter(|kind| test.kinds[*kind] == Kind::Guard);
-        let polls = self.polls_for_guard(operation);
-        calls.extend(polls.iter().map(|poll| self.call(*poll)));
+        let polls = self.random_polls_for_future_guard(operation);
+        calls.extend(polls.iter().map(|poll| self.call_with_random_arguments(*poll)));
         let is_poll = |own: &Operation| own.name.ends_with(".poll") || own.name.ends_with(".await");
         while let Some(kind) = guard {
             // A guard that is released at once shows little.
             let made = calls.len() - polls.len() - 1;
             let may_release = made > 0 || self.below(2) == 0;
-            let must_release = made >= GUARD_CALLS || made > 0 && self.below(2) == 0;
+            let must_release = made >= MAX_CALLS_PER_GUARD || made > 0 && self.below(2) == 0;
             let fits = |own: &Operation| own.receiver == kind && (polls.is_empty() || !is_poll(own));
-            let wanted = self.choose(|own| fits(own) && if own.consumes { may_release } else { !must_release });
-            let Some(next) = wanted.or_else(|| self.choose(|own| fits(own) && own.consumes)) else {
+            let wanted =
+                self.choose_random_operation(|own| fits(own) && if own.consumes { may_release } else { !must_release });
+            let Some(next) = wanted.or_else(|| self.choose_random_operation(|own| fits(own) && own.consumes)) else {
                 break;
             };
-            calls.push(self.call(next));
+            calls.push(self.call_with_random_arguments(next));
             guard = guard.filter(|_| !test.operations[next].consumes);
         }
         calls
     }
 
-    /// The operations that follow this one, if it starts a future that gives a guard. Most of them wait for that guard.
-    fn polls_for_guard(&mut self, operation: usize) -> Vec<usize> {
+    /// If this operation starts a future that produces a guard, a random sequence of `poll` and `await` operations to follow it. Most
+    /// sequences wait for the guard.
+    fn random_polls_for_future_guard(&mut self, operation: usize) -> Vec<usize> {
         let test = self.test;
         let named = |suffix| {
             test.find(&format!(
@@ -116,8 +120,8 @@ impl<'a> Generator<'a> {
         }
     }
 
-    /// A random operation that fits.
-    fn choose(&mut self, fits: impl Fn(&Operation) -> bool) -> Option<usize> {
+    /// Picks at random, by weight, one of the operations for which `fits` holds, and returns its index.
+    fn choose_random_operation(&mut self, fits: impl Fn(&Operation) -> bool) -> Option<usize> {
         let all = self.test.operations.iter().enumerate();
         let fitting = Vec::from_iter(all.filter(|(_, operation)| fits(operation)));
         let mut left = self.below(fitting.iter().map(|(number, _)| self.weights[*number]).sum());
@@ -128,7 +132,7 @@ impl<'a> Generator<'a> {
         })
     }
 
-    fn call(&mut self, operation: usize) -> Call {
+    fn call_with_random_arguments(&mut self, operation: usize) -> Call {
         let test = self.test;
         let argument = |domain: &Domain| match *domain {
             Domain::Unique => 0,
@@ -146,14 +150,15 @@ impl<'a> Generator<'a> {
     }
 }
 
-/// The number of steps in a part.
+/// The number of steps among these calls. A step is a call together with the calls on the guard that it makes.
 pub fn steps(calls: &[Call], test: &Description) -> usize {
     let receivers = calls.iter().map(|call| test.operations[call.operation].receiver);
     receivers.filter(|kind| !test.is_guard(*kind)).count()
 }
 
-/// The valid scenarios with a thread, a step, a call, or half or most of the prefix less, with the first constructor, or with a thread's first
-/// step in the prefix. Those that remove most come first.
+/// The valid smaller scenarios that shrinking tries: without one thread, one call (and the calls on its guard), or half or most of the
+/// calls before the threads; with the first constructor; or with a thread's first step moved before the threads. Those that remove most
+/// come first.
 pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
     let mut all = Vec::from_iter((scenario.constructor > 0).then(|| Scenario {
         constructor: 0,
@@ -181,12 +186,12 @@ pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
         less.parts[0] = kept.to_vec();
         all.extend((less != *scenario && less.is_valid(test) && !all.contains(&less)).then_some(less));
     }
-    all.extend((1..scenario.suffix()).filter_map(|part| with_step_in_prefix(scenario, part, test)));
+    all.extend((1..scenario.suffix()).filter_map(|part| move_first_step_before_threads(scenario, part, test)));
     all.sort_by_key(|less| less.calls().count());
     all
 }
 
-fn with_step_in_prefix(scenario: &Scenario, part: usize, test: &Description) -> Option<Scenario> {
+fn move_first_step_before_threads(scenario: &Scenario, part: usize, test: &Description) -> Option<Scenario> {
     (1..=scenario.parts[part].len()).find_map(|count| {
         let mut moved = scenario.clone();
         let calls = Vec::from_iter(moved.parts[part].drain(..count));

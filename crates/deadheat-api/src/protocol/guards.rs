@@ -3,16 +3,17 @@
 use super::description::Description;
 use super::scenario::Call;
 
-/// The guards at one call. Each is given by the index of the call that made it.
+/// The guards that a thread holds at one call. Each guard is identified by the index of the call that made it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guards {
-    /// The one that the call acts on.
+    /// The guard that the call acts on, as the index of the call that made it.
     pub own: Option<usize>,
-    /// The others, oldest first.
+    /// The other guards that the thread holds during the call, oldest first, each as the index of the call that made it.
     pub others: Vec<usize>,
 }
 
-/// The guards at each call of one part. None if a call lacks its guard, or if one is not released.
+/// The guards that are held at each of one thread's calls. `None` if a call lacks the guard that it acts on, or if a guard is never
+/// released.
 pub fn of(calls: &[Call], test: &Description) -> Option<Vec<Guards>> {
     let operation = |at: usize| &test.operations[calls[at].operation];
     let (mut held, mut all) = (Vec::<usize>::new(), Vec::new());
@@ -37,8 +38,9 @@ pub fn of(calls: &[Call], test: &Description) -> Option<Vec<Guards>> {
     held.is_empty().then_some(all)
 }
 
-/// Whether a part may make its calls beside its guards. A guard may borrow the handle that made it, which is then not used or replaced.
-pub(super) fn are_valid(calls: &[Call], test: &Description) -> bool {
+/// Whether one thread's calls are valid given the guards that it holds at each. A guard may borrow the handle that made it, which must then
+/// not be used or replaced.
+pub(super) fn is_guard_usage_valid(calls: &[Call], test: &Description) -> bool {
     let operation = |at: usize| &test.operations[calls[at].operation];
     let allows = |maker: usize, call: usize| {
         let (lent, call) = (operation(maker).receiver, operation(call));

@@ -1,32 +1,32 @@
 //! What the calls of one execution returned, and when.
 
-/// The result of a call whose receiver does not exist, or that is omitted.
+/// The result text of a call that was not made, because the object to call it on does not exist or the call is omitted.
 pub const SKIPPED: &str = "(not made)";
 /// The result of a poll whose future is not ready.
 pub const PENDING: &str = "Pending";
 
-/// What a test reports while it runs. Each note has a number and a text.
+/// The kind of an event that a generated test reports to deadheat while it runs. Each event also has a number and a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Note {
-    /// An execution of the request's scenario with this number begins.
+    /// An execution of a scenario begins. The event's number is the scenario's index in deadheat's request.
     Begin,
-    /// The call with this number begins.
+    /// A call begins. The event's number is the call's index in the scenario.
     Call,
-    /// It returns the text.
+    /// A call returns. The event's text is its result.
     Return,
-    /// It panics with the text.
+    /// A call panics. The event's text is the panic message.
     Panic,
-    /// The sequential model gives the text as its result.
+    /// The sequential reference model has made the call. The event's text is the model's result.
     Expected,
-    /// The structure is dropped, and this many payloads are left.
+    /// The structure under test has been dropped. The event's number counts the payloads that are still alive.
     End,
-    /// The call stays blocked, but the same call returns the text if it is started afresh.
+    /// A call stays blocked, but the same call returns if it is started again on a new thread. The event's text is that result.
     Restarted,
 }
 
 impl Note {
-    /// The note with this discriminant.
+    /// Converts a discriminant back to the kind of event. `None` if it is unknown.
     pub fn from_u8(number: u8) -> Option<Note> {
         [
             Note::Begin,
@@ -42,47 +42,48 @@ impl Note {
     }
 }
 
-/// How far a call came.
+/// The outcome of one call in an execution: not reached, still blocked, returned, or panicked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// It was not reached.
+    /// The execution ended before the call began.
     #[default]
     NotCalled,
-    /// It did not return.
+    /// The call began but did not return.
     Pending,
-    /// It returned this.
+    /// The call returned a result with this `Debug` text.
     Returned(String),
-    /// It panicked with this message.
+    /// The call panicked with this message.
     Panicked(String),
 }
 
-/// One call of an execution.
+/// The record of one call in an execution's history: its outcome, and when it began and returned.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// See [`Outcome`].
+    /// Whether the call was made, and what it returned.
     pub outcome: Outcome,
-    /// When it began, by any increasing clock.
+    /// The logical time at which the call began, by any increasing clock.
     pub called: Option<u64>,
-    /// When it returned.
+    /// The logical time at which the call returned, if it did.
     pub returned: Option<u64>,
 }
 
 impl Entry {
-    /// Whether both calls were under way at some time.
+    /// Whether this call and `other` were both in progress at some time.
     pub fn overlaps(&self, other: &Entry) -> bool {
         let begins_before_end = |a: &Entry, b: &Entry| a.called.is_some_and(|a| b.returned.map_or(true, |b| a < b));
         begins_before_end(self, other) && begins_before_end(other, self)
     }
 }
 
-/// One execution of a scenario.
+/// The recorded outcome and timing of every call in one execution of a scenario (the calls that each thread of a test makes).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// One for each call of the scenario.
+    /// The outcome and timing of each call, in the order in which the scenario numbers its calls.
     pub entries: Vec<Entry>,
-    /// The payloads that were never dropped; none if the execution did not reach its end.
+    /// The number of `Payload` values that were never dropped. `None` if the execution did not reach its end.
     pub leaked: Option<u64>,
-    /// See [`Note::Restarted`]. Only serial runs try this.
+    /// The number of a call that stayed blocked although the same call returned when started again, and that result. Only serial runs try
+    /// this.
     pub restarted: Option<(usize, String)>,
 }
 
@@ -95,7 +96,7 @@ impl History {
         }
     }
 
-    /// Takes in a note that was made at this time.
+    /// Updates the history with an event (a call, a return, a panic or the end) that the test reported at this logical time.
     pub fn add(&mut self, note: Note, number: u64, text: &str, time: u64) {
         match (note, self.entries.get_mut(number as usize)) {
             (Note::End, _) => self.leaked = Some(number),
@@ -110,18 +111,18 @@ impl History {
         }
     }
 
-    /// Whether another call was under way during this one.
+    /// Whether another call was in progress at the same time as the call with this number.
     pub fn overlaps(&self, call: usize) -> bool {
         let mut others = self.entries.iter().enumerate().filter(|(other, _)| *other != call);
         others.any(|(_, other)| other.overlaps(&self.entries[call]))
     }
 
-    /// Whether a call did not return.
+    /// Whether some call of the execution began but did not return.
     pub fn has_pending(&self) -> bool {
         self.entries.iter().any(|entry| entry.outcome == Outcome::Pending)
     }
 
-    /// Whether a call that returned here has blocked in a serial run.
+    /// Whether some call that returned in this history has blocked in the serial run `serial`.
     pub fn returns_from_a_call_that_blocks_in(&self, serial: &History) -> bool {
         let has_blocked = |call: usize| serial.entries[call].outcome == Outcome::Pending || serial.overlaps(call);
         (0..self.entries.len().min(serial.entries.len()))

@@ -1,25 +1,28 @@
-//! The orders of serial runs. An order lists the part of each call, as the calls are begun.
+//! The orders in which serial runs make a scenario's calls. An order lists, for each call as it begins, the part of the scenario that makes
+//! it: a thread, or the calls before or after the threads.
 
 use super::description::Description;
 use super::history::History;
 use super::scenario::Scenario;
 
-/// See the module.
+/// An order of a scenario's calls in a serial run: for each call as it begins, the index of the part (prefix, thread or suffix) that makes
+/// it.
 pub type Order = Vec<usize>;
 
-/// The first order, which is ascending.
+/// The lexicographically first serial order of a scenario's calls: the threads run one after the other, by ascending number.
 pub fn first(scenario: &Scenario) -> Order {
     scenario.calls().map(|(part, _)| part).collect()
 }
 
-/// The last one, in which the threads run in reverse.
+/// The lexicographically last serial order of a scenario's calls: the threads run one after the other, in reverse.
 pub fn last(scenario: &Scenario) -> Order {
     let mut order = first(scenario);
     order[scenario.start_of(1)..scenario.start_of(scenario.suffix())].reverse();
     order
 }
 
-/// The orders of a probe: the first, those in which threads keep their last guard or future while the others run, and the last.
+/// The few serial orders that are tried for a quick probe of a scenario: the first, those in which threads keep their last guard or future
+/// while the others run, and the last.
 pub fn of_probe(scenario: &Scenario, test: &Description) -> Vec<Order> {
     let holds = |part: &usize| {
         let last = scenario.parts[*part]
@@ -46,7 +49,7 @@ pub fn of_probe(scenario: &Scenario, test: &Description) -> Vec<Order> {
     orders
 }
 
-/// Every order, ascending.
+/// Every serial order of a scenario's calls, that is, every interleaving of its threads, in lexicographic order.
 pub fn all(scenario: &Scenario) -> Vec<Order> {
     let (mut orders, mut order) = (Vec::new(), first(scenario));
     loop {
@@ -61,16 +64,17 @@ pub fn all(scenario: &Scenario) -> Vec<Order> {
     }
 }
 
-/// The orders that could explain a history. Those in which the calls begin as they have returned come first.
-pub(super) struct Fitting<'a> {
+/// A search through the serial orders of calls that could explain a concurrent history. Orders in which the calls begin in the sequence of
+/// their returns come first.
+pub(super) struct CandidateOrderSearch<'a> {
     pub scenario: &'a Scenario,
     pub history: &'a History,
-    /// Whether a call comes after those that returned before it began.
+    /// Whether an order must keep real time: each call comes after those that returned before it began.
     pub is_real_time: bool,
 }
 
-/// The number of the call at each place of an order.
-pub(super) fn numbers(scenario: &Scenario, order: &[usize]) -> Vec<usize> {
+/// Converts a serial order, which lists the thread of each call, to the numbers of the calls in that order.
+pub(super) fn call_numbers_in_order(scenario: &Scenario, order: &[usize]) -> Vec<usize> {
     let mut next = Vec::from_iter((0..scenario.parts.len()).map(|part| scenario.start_of(part)));
     let number = |part: &usize| {
         next[*part] += 1;
@@ -79,25 +83,31 @@ pub(super) fn numbers(scenario: &Scenario, order: &[usize]) -> Vec<usize> {
     order.iter().map(number).collect()
 }
 
-/// The result of testing an order.
+/// The result of testing whether one serial order of the calls explains a concurrent history.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Trial {
+pub(super) enum OrderTestResult {
     Passes,
     Fails,
-    /// It fails, as do all orders that share this many first calls with it.
+    /// The order fails, as do all orders that share this many first calls with it.
     FailsWithin(usize),
 }
 
-impl Fitting<'_> {
-    /// Whether one of them passes the test.
-    pub fn any(&self, test: &mut dyn FnMut(&[usize]) -> Trial) -> bool {
+impl CandidateOrderSearch<'_> {
+    /// Whether `test` passes for any of the serial orders that could explain the history.
+    pub fn any(&self, test: &mut dyn FnMut(&[usize]) -> OrderTestResult) -> bool {
         let calls = self.scenario.calls().map(|(part, _)| part).enumerate();
         let (before, left): (Vec<_>, Vec<_>) = calls.partition(|(_, part)| *part == 0);
-        self.extend(&mut vec![0; before.len()], &left, test) == Trial::Passes
+        self.try_completions_of_order(&mut vec![0; before.len()], &left, test) == OrderTestResult::Passes
     }
 
-    /// `left` has the number and the part of each call that is not in `order`.
-    fn extend(&self, order: &mut Order, left: &[(usize, usize)], test: &mut dyn FnMut(&[usize]) -> Trial) -> Trial {
+    /// Tries each way to complete the partial `order` by backtracking, until `test` passes. `left` has the number and the scenario part of
+    /// each call that is not yet in `order`.
+    fn try_completions_of_order(
+        &self,
+        order: &mut Order,
+        left: &[(usize, usize)],
+        test: &mut dyn FnMut(&[usize]) -> OrderTestResult,
+    ) -> OrderTestResult {
         let entry = |at: usize| &self.history.entries[left[at].0];
         let may_begin = |at: &usize| {
             let (part, Some(called)) = (left[*at].1, entry(*at).called) else {
@@ -115,12 +125,14 @@ impl Fitting<'_> {
         next.sort_by_key(|at| entry(*at).returned.or(entry(*at).called));
         for at in next {
             order.push(left[at].1);
-            let trial = self.extend(order, &[&left[..at], &left[at + 1..]].concat(), test);
+            let trial = self.try_completions_of_order(order, &[&left[..at], &left[at + 1..]].concat(), test);
             order.pop();
-            if trial == Trial::Passes || matches!(trial, Trial::FailsWithin(calls) if calls <= order.len()) {
+            if trial == OrderTestResult::Passes
+                || matches!(trial, OrderTestResult::FailsWithin(calls) if calls <= order.len())
+            {
                 return trial;
             }
         }
-        Trial::Fails
+        OrderTestResult::Fails
     }
 }

@@ -1,4 +1,4 @@
-//! A scenario and its text: `[push(1)] push(2), pop() | pop() [len()]`.
+//! A scenario lists the calls that each thread of a generated test makes. Its text form is `[push(1)] push(2), pop() | pop() [len()]`.
 //!
 //! The calls in the first brackets run before the threads, which `|` separates, and those in the last run after them. The name
 //! of a further constructor and a colon may come first.
@@ -6,28 +6,30 @@
 use super::description::{Description, Domain, Kind};
 use super::guards::{self, Guards};
 
-/// One call.
+/// One call of an operation in a scenario, with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Call {
-    /// The number of its operation.
+    /// The index of the called operation in the test's description.
     pub operation: usize,
-    /// One number for each of that operation's domains.
+    /// The small numbers from which the call's arguments are built, one for each `Domain` of the operation.
     pub arguments: Vec<u8>,
-    /// It is not made, but its thread still gets the handle. The text has `~` in front.
+    /// Whether the call is left out of the execution. Its thread still gets the handle. In text form, such a call has `~` in front.
     pub is_omitted: bool,
 }
 
-/// The prefix, each thread, and the suffix. Calls are numbered in this order.
+/// The calls of one generated test case: those before the threads (the prefix), those of each thread, and those after the threads (the
+/// suffix). Calls are numbered in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scenario {
-    /// At least two.
+    /// The lists of calls: first those before the threads, then one list for each thread, and last those after the threads. There are
+    /// always at least two lists.
     pub parts: Vec<Vec<Call>>,
-    /// The number of its constructor; 0 is the test's first.
+    /// The index of the constructor that makes the object under test; 0 is the test's first.
     pub constructor: usize,
 }
 
 impl Call {
-    /// Its text.
+    /// Formats the call as text, such as `push(1)`.
     pub fn text(&self, test: &Description) -> String {
         let arguments: Vec<String> = self.arguments.iter().map(u8::to_string).collect();
         let mark = if self.is_omitted { "~" } else { "" };
@@ -38,7 +40,7 @@ impl Call {
         )
     }
 
-    /// Reads a call without its closing parenthesis.
+    /// Parses a call from text that lacks the closing parenthesis, such as `push(1`.
     fn parse(text: &str, test: &Description) -> Result<Call, String> {
         let text = text.trim_start_matches(|c: char| c == ',' || c.is_whitespace());
         let (name, arguments) = text.split_once('(').ok_or_else(|| format!("`{text}` is no call"))?;
@@ -70,7 +72,7 @@ impl Scenario {
         }
     }
 
-    /// Reads the text, or says what is wrong with it.
+    /// Parses a scenario from text such as `[push(1)] push(2) | pop() [len()]`, or says what is wrong with the text.
     pub fn parse(text: &str, test: &Description) -> Result<Scenario, String> {
         let text = text.trim();
         let mut names = test.constructors.iter().zip(1..);
@@ -98,7 +100,7 @@ impl Scenario {
         })
     }
 
-    /// Its text.
+    /// Formats the scenario as text, such as `[push(1)] push(2) | pop() [len()]`.
     pub fn text(&self, test: &Description) -> String {
         let list = |calls: &Vec<Call>| calls.iter().map(|call| call.text(test)).collect::<Vec<_>>().join(", ");
         let serial = |calls: &Vec<Call>| {
@@ -120,12 +122,13 @@ impl Scenario {
         }
     }
 
-    /// The name of its constructor, unless that is the first.
+    /// The name of the scenario's constructor. `None` for the test's first constructor, which has no name.
     pub fn constructor_name<'t>(&self, test: &'t Description) -> Option<&'t str> {
         Some(test.constructors.get(self.constructor.checked_sub(1)?)?)
     }
 
-    /// The guards at each call, by the numbers of the calls in the whole scenario. A part that is not valid has none.
+    /// For each call of the scenario, the guards that its thread holds, identified by the numbers of the calls that made them. The calls of
+    /// a thread that uses guards wrongly get none.
     pub fn guards(&self, test: &Description) -> Vec<Guards> {
         let of_part = |(part, calls): (usize, &Vec<Call>)| {
             let start = self.start_of(part);
@@ -148,12 +151,13 @@ impl Scenario {
         &self.parts[1..self.suffix()]
     }
 
-    /// The number of the last part.
+    /// The index in `parts` of the suffix: the calls that are made after all threads have ended.
     pub fn suffix(&self) -> usize {
         self.parts.len() - 1
     }
 
-    /// All calls, each with the number of its part.
+    /// All calls of the scenario, each with the index of its part: the calls before the threads, one thread, or the calls after the
+    /// threads.
     pub fn calls(&self) -> impl Iterator<Item = (usize, &Call)> {
         self.parts
             .iter()
@@ -161,12 +165,12 @@ impl Scenario {
             .flat_map(|(part, calls)| calls.iter().map(move |call| (part, call)))
     }
 
-    /// The number of a part's first call.
+    /// The number of the first call of this part (prefix, thread or suffix) among all calls of the scenario.
     pub fn start_of(&self, part: usize) -> usize {
         self.parts[..part].iter().map(Vec::len).sum()
     }
 
-    /// How many serial orders its threads have.
+    /// The number of ways to interleave the calls of the scenario's threads into one serial order.
     pub fn orders(&self) -> u64 {
         let places = self.threads().iter().flat_map(|calls| 1..=calls.len() as u64);
         places
@@ -174,7 +178,8 @@ impl Scenario {
             .fold(1, |orders, (own, all)| orders.saturating_mul(all) / own)
     }
 
-    /// Whether a part uses an object of this kind before it makes one.
+    /// Whether this part of the scenario (prefix, thread or suffix) uses an object of this kind before it makes one, and so must be given
+    /// one.
     pub fn needs(&self, part: usize, kind: usize, test: &Description) -> bool {
         let mut operations = self.parts[part].iter().map(|call| &test.operations[call.operation]);
         let first = operations.find(|operation| operation.receiver == kind || operation.produces == Some(kind));
@@ -188,7 +193,7 @@ impl Scenario {
             .iter()
             .map(|kind| !matches!(kind, Kind::Derived(_) | Kind::Guard))
             .collect();
-        if !self.runs_on_main(0, &mut main, test) {
+        if !self.is_part_valid_on_main_thread(0, &mut main, test) {
             return false;
         }
         let kinds = 0..main.len();
@@ -204,25 +209,25 @@ impl Scenario {
             };
             let mut own: Vec<bool> = kinds.clone().map(gets).collect();
             kinds.clone().for_each(|kind| is_taken[kind] |= own[kind]);
-            if !self.runs_with(part, &mut own, test) {
+            if !self.has_receiver_for_each_call_in_part(part, &mut own, test) {
                 return false;
             }
             kinds.clone().for_each(|kind| returned[kind] |= own[kind]);
         }
         kinds.for_each(|kind| main[kind] = main[kind] && !is_taken[kind] || returned[kind]);
-        self.runs_on_main(self.suffix(), &mut main, test)
+        self.is_part_valid_on_main_thread(self.suffix(), &mut main, test)
     }
 
-    fn runs_on_main(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
+    fn is_part_valid_on_main_thread(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
         for (number, kind) in test.kinds.iter().enumerate() {
             if let Kind::Derived(parent) = kind {
                 has[number] |= has[*parent] && self.needs(part, number, test);
             }
         }
-        self.runs_with(part, has, test)
+        self.has_receiver_for_each_call_in_part(part, has, test)
     }
 
-    fn runs_with(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
+    fn has_receiver_for_each_call_in_part(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
         let operations = self.parts[part].iter().map(|call| &test.operations[call.operation]);
         for operation in operations.filter(|operation| !test.is_guard(operation.receiver)) {
             if !has[operation.receiver] {
@@ -234,19 +239,19 @@ impl Scenario {
                 .into_iter()
                 .for_each(|kind| has[kind] = !test.is_guard(kind));
         }
-        guards::are_valid(&self.parts[part], test)
+        guards::is_guard_usage_valid(&self.parts[part], test)
     }
 
     /// The same scenario with its threads sorted and its unique arguments numbered in order, so that equal scenarios compare equal.
     pub fn normalised(mut self, test: &Description) -> Scenario {
-        self.number_unique(test, 0);
+        self.renumber_unique_arguments(test, 0);
         let suffix = self.suffix();
         self.parts[1..suffix].sort();
-        self.number_unique(test, 1);
+        self.renumber_unique_arguments(test, 1);
         self
     }
 
-    fn number_unique(&mut self, test: &Description, step: u8) {
+    fn renumber_unique_arguments(&mut self, test: &Description, step: u8) {
         let mut last = 0_u8;
         for call in self.parts.iter_mut().flatten() {
             let arguments = call

@@ -2,7 +2,7 @@
 
 use super::history::Outcome;
 
-/// A call with its outcome.
+/// Formats a call with its outcome as one cell of a report's table, such as `pop() -> None`.
 pub fn cell(call: &str, outcome: &Outcome) -> String {
     match outcome {
         Outcome::NotCalled => format!("{call}, not reached"),
@@ -13,7 +13,8 @@ pub fn cell(call: &str, outcome: &Outcome) -> String {
     }
 }
 
-/// The lines of a table, from the cells of the prefix, of each thread and of the suffix.
+/// Formats a table with one column for each thread. `parts` has the cells of the calls before the threads, of each thread, and of the calls
+/// after the threads.
 pub fn lines(parts: &[Vec<String>]) -> Vec<String> {
     let [prefix, threads @ .., suffix] = parts else {
         return Vec::new();

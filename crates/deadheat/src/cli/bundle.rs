@@ -5,8 +5,8 @@ use super::interrupt::interrupts;
 use super::refusal::{failed, misused};
 use super::{duration, replay};
 use clap::Args;
-use deadheat_campaign::bundle::manifest::Word;
-use deadheat_campaign::bundle::{self, BundleError, Caveat, Manifest, Packed, Unpacked};
+use deadheat_campaign::bundle::manifest::SerdeOsString;
+use deadheat_campaign::bundle::{self, BundleError, BundleManifest, PortabilityWarning, UnpackedBundle, WrittenBundle};
 use deadheat_campaign::confirm::StageOptions;
 use deadheat_campaign::describe::end_of_run;
 use deadheat_campaign::input::shell_word;
@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The end of the help.
-pub const EXAMPLES: &str = "\
+/// The examples and notes at the end of `deadheat bundle --help`.
+pub const BUNDLE_AFTER_HELP: &str = "\
 Examples:
 
   deadheat bundle F3 -o F3.tar.gz      in CI, or wherever the hunt ran
@@ -57,7 +57,7 @@ pub struct Bundle {
 }
 
 /// The options of runs that repeat an execution.
-pub fn stage_options(isolate: bool, timeout: Option<Duration>) -> StageOptions {
+pub fn replay_run_options(isolate: bool, timeout: Option<Duration>) -> StageOptions {
     StageOptions {
         isolate,
         limit: timeout.unwrap_or(replay::USUAL_LIMIT),
@@ -88,26 +88,26 @@ pub fn bundle(arguments: Bundle) -> ExitCode {
             file.display()
         ));
     }
-    let options = stage_options(!arguments.no_isolation, arguments.timeout);
-    match bundle::pack((&input, &execution, &finding), &file, options) {
-        Ok(packed) => print_contents(&packed, &file),
+    let options = replay_run_options(!arguments.no_isolation, arguments.timeout);
+    match bundle::write_bundle_of_execution((&input, &execution, &finding), &file, options) {
+        Ok(packed) => print_bundle_contents(&packed, &file),
         Err(error) => failed(&error),
     }
 }
 
-fn print_contents(packed: &Packed, file: &Path) -> ExitCode {
+fn print_bundle_contents(packed: &WrittenBundle, file: &Path) -> ExitCode {
     let (manifest, file) = (
         &packed.manifest,
         deadheat_campaign::input::shell_word(file.as_os_str().as_encoded_bytes()),
     );
     anstream::eprintln!("deadheat: wrote {} to {file}", manifest.finding.id);
-    print_command(manifest);
+    print_bundled_command(manifest);
     for path in &packed.files {
-        print_row("file", &path.to_string_lossy());
+        print_labelled_row("file", &path.to_string_lossy());
     }
     match &packed.caveat {
         None => anstream::eprintln!("deadheat: it replays in another directory; run it with: deadheat replay {file}"),
-        Some(Caveat::AbsolutePaths(paths)) => {
+        Some(PortabilityWarning::AbsolutePaths(paths)) => {
             for path in paths {
                 anstream::eprintln!(
                     "deadheat: warning: the program loads {} by its absolute path, so a replay needs the file there",
@@ -115,7 +115,7 @@ fn print_contents(packed: &Packed, file: &Path) -> ExitCode {
                 );
             }
         }
-        Some(Caveat::NotRepeated) => {
+        Some(PortabilityWarning::NotRepeated) => {
             return failed(
                 &"the bundle does not replay in another directory. The run depends on its own path, or on a file that \
                   is neither named by an argument nor near the working directory",
@@ -126,7 +126,7 @@ fn print_contents(packed: &Packed, file: &Path) -> ExitCode {
 }
 
 /// Escapes control characters, with which a bundle could hide a part of its command on a terminal.
-fn visible(text: &str) -> String {
+fn escape_control_characters(text: &str) -> String {
     let escaped = |c: char| match c {
         '\'' | '"' | '\\' => c.to_string(),
         _ => c.escape_debug().to_string(),
@@ -134,27 +134,33 @@ fn visible(text: &str) -> String {
     text.chars().map(escaped).collect()
 }
 
-fn print_row(label: &str, text: &str) {
-    anstream::eprintln!("  {label:<12} {}", visible(text));
+fn print_labelled_row(label: &str, text: &str) {
+    anstream::eprintln!("  {label:<12} {}", escape_control_characters(text));
 }
 
-fn print_command(manifest: &Manifest) {
-    let quoted = |word: &Word| shell_word(word.0.as_encoded_bytes());
-    let program = Word::from(&manifest.program.original());
+fn print_bundled_command(manifest: &BundleManifest) {
+    let quoted = |word: &SerdeOsString| shell_word(word.0.as_encoded_bytes());
+    let program = SerdeOsString::from(&manifest.program.original_absolute_path());
     let words: Vec<_> = [&program].into_iter().chain(&manifest.arguments).map(quoted).collect();
-    print_row("command", &words.join(" "));
-    print_row("directory", &manifest.directory.original().to_string_lossy());
-    manifest.setup.iter().for_each(|setup| print_row("setup", setup));
+    print_labelled_row("command", &words.join(" "));
+    print_labelled_row(
+        "directory",
+        &manifest.directory.original_absolute_path().to_string_lossy(),
+    );
+    manifest
+        .setup
+        .iter()
+        .for_each(|setup| print_labelled_row("setup", setup));
     manifest
         .client
         .iter()
-        .for_each(|client| print_row("client", &client.command));
+        .for_each(|client| print_labelled_row("client", &client.command));
     for (name, value) in &manifest.environment {
-        print_row("environment", &format!("{}={}", name.0.display(), quoted(value)));
+        print_labelled_row("environment", &format!("{}={}", name.0.display(), quoted(value)));
     }
     for (name, _) in &manifest.withheld {
         let name = name.0.display();
-        print_row(
+        print_labelled_row(
             "inherits",
             &format!("{name} (its value is not in the bundle; a replay takes it from its own environment)"),
         );
@@ -176,37 +182,45 @@ pub fn replay(arguments: &Replay) -> ExitCode {
             &"a bundle holds its program and input; leave out PROGRAM, --store, --stdin, --setup, --with and --no-follow",
         );
     }
-    run(Path::new(&arguments.id), arguments).unwrap_or_else(|error| failed(&format!("{}: {error}", arguments.id)))
+    unpack_and_replay(Path::new(&arguments.id), arguments)
+        .unwrap_or_else(|error| failed(&format!("{}: {error}", arguments.id)))
 }
 
-fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
-    let options = stage_options(!arguments.no_isolation, arguments.timeout);
-    let unpacked = Unpacked::open(file)?;
+fn unpack_and_replay(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
+    let options = replay_run_options(!arguments.no_isolation, arguments.timeout);
+    let unpacked = UnpackedBundle::open(file)?;
     let (manifest, finding) = (&unpacked.manifest, &unpacked.manifest.finding);
-    let (id, summary) = (visible(&finding.id), visible(&words::summary(finding)));
+    let (id, summary) = (
+        escape_control_characters(&finding.id),
+        escape_control_characters(&words::summary(finding)),
+    );
     anstream::eprintln!("deadheat: {} holds {id}: {summary}", file.display());
     anstream::eprintln!("deadheat: the replay will run the bundle's copy of this program, with your permissions:");
-    print_command(manifest);
+    print_bundled_command(manifest);
     for library in manifest.libraries.iter().chain(&manifest.children) {
-        print_row("loads", &library.original().to_string_lossy());
+        print_labelled_row("loads", &library.original_absolute_path().to_string_lossy());
     }
     if arguments.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
     if arguments.gdb {
-        let debugging = match Debugging::prepare(&unpacked.stage(&options)?, &unpacked.execution, Some(finding)) {
+        let debugging = match Debugging::prepare(
+            &unpacked.prepare_run_environment(&options)?,
+            &unpacked.execution,
+            Some(finding),
+        ) {
             Ok(debugging) => debugging,
             Err(error) => return Ok(failed(&error)),
         };
-        let stage = unpacked.stage(&stage_options(false, arguments.timeout))?;
+        let stage = unpacked.prepare_run_environment(&replay_run_options(false, arguments.timeout))?;
         let debugged = replay::debug(&debugging, &stage, &manifest.setup, &manifest.client);
         return Ok(debugged.unwrap_or_else(|error| failed(&error)));
     }
-    let replayed = bundle::replay(&unpacked, || Unpacked::open(file), &options);
+    let replayed = bundle::replay_bundle(&unpacked, || UnpackedBundle::open(file), &options);
     if let Ok(replayed) = &replayed {
         replay::print_output(&replayed.run);
         anstream::eprintln!("deadheat: {id}: {}", end_of_run(&replayed.run));
-        if replayed.is_same {
+        if replayed.is_reproduced {
             match manifest.expected.schedule_hash {
                 Some(hash) => anstream::eprintln!("deadheat: repeated exactly, the same schedule (hash {hash:016x})"),
                 None => anstream::eprintln!("deadheat: {id}: both threads were paused at the accesses again"),
@@ -214,10 +228,10 @@ fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
             return Ok(ExitCode::SUCCESS);
         }
     }
-    for library in unpacked.other_system_libraries() {
+    for library in unpacked.mismatched_system_libraries() {
         anstream::eprintln!(
             "deadheat: note: {} is missing here or differs from the recording machine's",
-            visible(library)
+            escape_control_characters(library)
         );
     }
     replayed?;

@@ -8,8 +8,8 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
 use deadheat_campaign::report::Notice;
 
-/// Options that a command accepts and does not use, by their ids.
-const UNUSED: [(&str, &[&str]); 5] = [
+/// For each command, the ids of the options that it accepts but does not use.
+const IGNORED_OPTIONS_BY_COMMAND: [(&str, &[&str]); 5] = [
     (
         "detect",
         &[
@@ -36,7 +36,7 @@ pub fn is_given(matches: &ArgMatches, id: &str) -> bool {
     matches.ids().any(|known| known == id) && matches.value_source(id) == Some(ValueSource::CommandLine)
 }
 
-fn option(id: &str) -> String {
+fn long_flag_of_option(id: &str) -> String {
     let hunt = super::arguments::Hunt::augment_args(Command::new("hunt"));
     let long = hunt
         .get_arguments()
@@ -53,22 +53,22 @@ pub fn check(command: &str, matches: &ArgMatches) -> Result<Vec<Notice>, String>
         if let Some(id) = ids.find(|id| is_given(matches, id)) {
             return Err(format!(
                 "{} is an option of the search for inputs, so it needs --explore",
-                option(id)
+                long_flag_of_option(id)
             ));
         }
     }
     let unused = |id: &str, with: String| Notice::UnusedOption {
-        option: option(id),
+        option: long_flag_of_option(id),
         with,
     };
-    let ids = UNUSED
+    let ids = IGNORED_OPTIONS_BY_COMMAND
         .iter()
         .filter(|(name, _)| *name == command)
         .flat_map(|(_, ids)| *ids);
     let given = ids.filter(|id| is_given(matches, id));
     let mut notices: Vec<Notice> = given.map(|id| unused(id, format!("`deadheat {command}`"))).collect();
     if is_given(matches, "runs") && is_given(matches, "budget") {
-        notices.push(unused("budget", option("runs")));
+        notices.push(unused("budget", long_flag_of_option("runs")));
     }
     Ok(notices)
 }

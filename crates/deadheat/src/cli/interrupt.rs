@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 pub fn before_budget<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, Refusal> {
-    match Budget::unlimited(interrupts()).run(work) {
+    match Budget::unlimited(interrupts()).run_until_deadline(work) {
         Ok(Some(result)) => result.map_err(Refusal::Failed),
         Ok(None) => Err(HuntError::Interrupted.into()),
         Err(error) => Err(Refusal::Failed(format!("a thread cannot be started: {error}"))),
@@ -20,11 +20,11 @@ pub fn before_budget<T: Send + 'static>(
 
 /// The flag that the first Ctrl-C or SIGTERM sets; a second one ends deadheat at once. All sessions of a process share the flag.
 pub fn interrupts() -> Arc<AtomicBool> {
-    static FLAG: OnceLock<Arc<AtomicBool>> = OnceLock::new();
-    FLAG.get_or_init(catch_interrupts).clone()
+    static INTERRUPT_FLAG: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+    INTERRUPT_FLAG.get_or_init(install_interrupt_handlers).clone()
 }
 
-fn catch_interrupts() -> Arc<AtomicBool> {
+fn install_interrupt_handlers() -> Arc<AtomicBool> {
     let flag = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         let again = signal_hook::flag::register_conditional_shutdown(signal, 3, flag.clone());

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 /// Where each shell looks for completions, below `share`.
-const COMPLETIONS: [(Shell, &str); 3] = [
+const COMPLETION_SCRIPT_PATHS: [(Shell, &str); 3] = [
     (Shell::Bash, "bash-completion/completions/deadheat"),
     (Shell::Zsh, "zsh/site-functions/_deadheat"),
     (Shell::Fish, "fish/vendor_completions.d/deadheat.fish"),
@@ -24,7 +24,7 @@ const OPTIONS_PAGE_HEAD: &str = "\
 `deadheat help COMMAND` and `man deadheat-COMMAND` have the same text.
 ";
 
-fn root() -> Command {
+fn built_root_command() -> Command {
     let mut root = Deadheat::command().disable_help_subcommand(true);
     root.build();
     root
@@ -34,15 +34,16 @@ fn visible_commands(root: &Command) -> impl Iterator<Item = &Command> {
     root.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
-/// The text after the options. `cargo deadheat` parses its own arguments, so clap does not know its help.
-fn notes(command: &Command) -> Option<String> {
+/// The examples and notes that a command's help prints after the options. `cargo deadheat` parses its own arguments, so clap does not know
+/// its help.
+fn after_help_text(command: &Command) -> Option<String> {
     match command.get_name() {
         "cargo" => Some(super::cargo::HELP.split_once("\n\n")?.1.into()),
         _ => command.get_after_help().map(ToString::to_string),
     }
 }
 
-fn completions(shell: Shell) -> Vec<u8> {
+fn completion_script(shell: Shell) -> Vec<u8> {
     // clap_complete would offer hidden commands too.
     let all = Deadheat::command();
     let visible = Command::new("deadheat").version(env!("CARGO_PKG_VERSION"));
@@ -54,7 +55,7 @@ fn completions(shell: Shell) -> Vec<u8> {
 
 /// Runs `deadheat completions`.
 pub(super) fn print_completions(shell: Shell) -> ExitCode {
-    match io::stdout().write_all(&completions(shell)) {
+    match io::stdout().write_all(&completion_script(shell)) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => super::refusal::failed(&error),
         _ => ExitCode::SUCCESS,
     }
@@ -62,12 +63,12 @@ pub(super) fn print_completions(shell: Shell) -> ExitCode {
 
 /// Writes the man pages and the completion scripts to their usual places below `share`.
 pub(super) fn write(share: &Path) -> io::Result<()> {
-    let root = root();
-    let scripts = COMPLETIONS.map(|(shell, path)| (share.join(path), completions(shell)));
+    let root = built_root_command();
+    let scripts = COMPLETION_SCRIPT_PATHS.map(|(shell, path)| (share.join(path), completion_script(shell)));
     let mut files = Vec::from(scripts);
     for command in [&root].into_iter().chain(visible_commands(&root)) {
         let name = command.get_display_name().unwrap_or(command.get_name());
-        files.push((share.join(format!("man/man1/{name}.1")), man_page(command)?));
+        files.push((share.join(format!("man/man1/{name}.1")), render_man_page(command)?));
     }
     for (path, contents) in files {
         std::fs::create_dir_all(path.parent().unwrap_or(share))?;
@@ -76,13 +77,13 @@ pub(super) fn write(share: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn man_page(command: &Command) -> io::Result<Vec<u8>> {
+fn render_man_page(command: &Command) -> io::Result<Vec<u8>> {
     // clap_mangen would refill the examples, which are laid out in columns.
     let without_notes = command.clone().after_help(None::<&str>);
     let source = concat!("deadheat ", env!("CARGO_PKG_VERSION"));
     let mut page = Vec::new();
     Man::new(without_notes).source(source).render(&mut page)?;
-    if let Some(notes) = notes(command) {
+    if let Some(notes) = after_help_text(command) {
         let mut section = Roff::new();
         section.control("SH", ["NOTES"]).control("nf", []);
         for line in notes.lines() {
@@ -94,13 +95,13 @@ fn man_page(command: &Command) -> io::Result<Vec<u8>> {
 }
 
 /// The text of `docs/options.md`. An option that a command shares with `hunt` is described there only.
-pub fn options_page() -> String {
-    let root = root();
+pub fn render_options_markdown() -> String {
+    let root = built_root_command();
     let of_hunt: Vec<String> = root
         .find_subcommand("hunt")
         .into_iter()
-        .flat_map(arguments)
-        .map(row)
+        .flat_map(visible_arguments)
+        .map(markdown_row_for_option)
         .collect();
     let mut page = String::from(OPTIONS_PAGE_HEAD);
     for command in visible_commands(&root) {
@@ -108,9 +109,11 @@ pub fn options_page() -> String {
         let usage = command.clone().render_usage().to_string().replace("Usage: ", "");
         page += &format!("\n## {}\n\n{about}.\n\n    {usage}\n", command.get_name());
         let is_shared = |argument: &&Arg| {
-            command.get_name() != "hunt" && !argument.is_positional() && of_hunt.contains(&row(argument))
+            command.get_name() != "hunt"
+                && !argument.is_positional()
+                && of_hunt.contains(&markdown_row_for_option(argument))
         };
-        let (shared, mut own): (Vec<&Arg>, Vec<&Arg>) = arguments(command).partition(is_shared);
+        let (shared, mut own): (Vec<&Arg>, Vec<&Arg>) = visible_arguments(command).partition(is_shared);
         let headings: Vec<_> = own.iter().map(|argument| argument.get_help_heading()).collect();
         own.sort_by_key(|argument| {
             let heading = argument.get_help_heading();
@@ -119,26 +122,26 @@ pub fn options_page() -> String {
         for group in own.chunk_by(|a, b| a.get_help_heading() == b.get_help_heading()) {
             let heading = group[0].get_help_heading().unwrap_or("Options");
             page += &format!("\n| {heading} | |\n|---|---|\n");
-            page.extend(group.iter().copied().map(row));
+            page.extend(group.iter().copied().map(markdown_row_for_option));
         }
         if !shared.is_empty() {
             let names = shared.iter().filter_map(|argument| argument.get_long());
             let names: Vec<String> = names.map(|name| format!("`--{name}`")).collect();
             page += &format!("\nAs for [hunt](#hunt): {}.\n", names.join(", "));
         }
-        if let Some(notes) = notes(command) {
+        if let Some(notes) = after_help_text(command) {
             page += &format!("\n```text\n{notes}\n```\n");
         }
     }
     page
 }
 
-fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+fn visible_arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     let all = command.get_arguments();
     all.filter(|argument| !argument.is_hide_set() && argument.get_id() != "help")
 }
 
-fn row(argument: &Arg) -> String {
+fn markdown_row_for_option(argument: &Arg) -> String {
     let short = argument.get_short().map(|short| format!("`-{short}`, "));
     let mut help = argument.get_help().map(ToString::to_string).unwrap_or_default();
     if let ([default], true) = (argument.get_default_values(), argument.get_action().takes_values()) {

@@ -1,4 +1,4 @@
-//! `deadheat merge`.
+//! `deadheat merge`: combines the stores of findings that the shards of a run have written into one store and one report.
 
 use super::arguments::groups::{Completeness, Output};
 use super::output;
@@ -6,12 +6,12 @@ use super::refusal::{failed, misused};
 use clap::Args;
 use deadheat_campaign::report::{Format, Report, Verdict, exit};
 use deadheat_campaign::shard::job::Work;
-use deadheat_campaign::shard::merge::{self, Merged};
+use deadheat_campaign::shard::merge::{self, MergedShards};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// The end of `deadheat merge --help`.
-pub const EXAMPLES: &str = "\
+pub const MERGE_AFTER_HELP: &str = "\
 Examples:
 
   deadheat test build --shard 1/2 --store shards/1      on one machine
@@ -50,14 +50,14 @@ pub fn merge(mut arguments: Merge) -> ExitCode {
         return misused(&refusal);
     }
     arguments.output.suspected |= arguments.all;
-    match merge::merge(&arguments.store, &arguments.stores) {
-        Ok(merged) => print(merged, &arguments.output, arguments.completeness),
+    match merge::merge_stores(&arguments.store, &arguments.stores) {
+        Ok(merged) => print_merged_report(merged, &arguments.output, arguments.completeness),
         Err(error) => failed(&error),
     }
 }
 
 /// Writes the report of a merge as the command of its shards would, and gives the exit status.
-pub fn print(mut merged: Merged, output: &Output, completeness: Completeness) -> ExitCode {
+pub fn print_merged_report(mut merged: MergedShards, output: &Output, completeness: Completeness) -> ExitCode {
     output::count_timing(&mut merged.hunt.report, output);
     match merged.work {
         Work::Tests => output::tested(&merged.hunt, output, completeness, false),

@@ -1,9 +1,9 @@
-//! `cargo deadheat new-test`.
+//! `cargo deadheat new-test`: writes a concurrency test from the public methods of a type.
 
 use clap::Parser;
 use deadheat_campaign::report::exit;
 use deadheat_campaign::report::reading::printable_lines;
-use deadheat_scaffold::{Error, Options};
+use deadheat_scaffold::{NewTestError, NewTestOptions};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -28,14 +28,14 @@ struct NewTest {
 
 pub(super) fn run(arguments: &[OsString]) -> ExitCode {
     let parsed = NewTest::parse_from([OsString::from("cargo deadheat new-test")].iter().chain(arguments));
-    let options = Options {
+    let options = NewTestOptions {
         type_name: parsed.type_name,
         package: parsed.package,
         manifest_path: parsed.manifest_path,
         offline: parsed.offline,
     };
     anstream::eprintln!("deadheat: checking the package, and trying each method");
-    match deadheat_scaffold::new_test(&options) {
+    match deadheat_scaffold::generate_test_file(&options) {
         Ok(test) => {
             anstream::println!("{}", printable_lines(&test.to_string()));
             ExitCode::SUCCESS
@@ -44,11 +44,11 @@ pub(super) fn run(arguments: &[OsString]) -> ExitCode {
             anstream::eprintln!("deadheat: {}", printable_lines(&error.to_string()));
             let is_usage = matches!(
                 error,
-                Error::InvalidName(_)
-                    | Error::VirtualManifest(_)
-                    | Error::UnknownPackage { .. }
-                    | Error::UnknownType { .. }
-                    | Error::AmbiguousType { .. }
+                NewTestError::InvalidName(_)
+                    | NewTestError::VirtualManifest(_)
+                    | NewTestError::UnknownPackage { .. }
+                    | NewTestError::UnknownType { .. }
+                    | NewTestError::AmbiguousType { .. }
             );
             ExitCode::from(if is_usage { exit::USAGE } else { exit::FAILED })
         }

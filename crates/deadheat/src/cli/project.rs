@@ -8,11 +8,11 @@ mod steps;
 mod targets;
 mod test_switch;
 
-pub use targets::Wanted;
+pub use targets::BuildGoal;
 
 use super::refusal::Refusal;
 use crate::driver::compiler::Compiler;
-use crate::driver::private_build::{self, Change, Needs, PROJECT_BUILD, PrivateBuild};
+use crate::driver::private_build::{self, Needs, PROJECT_BUILD_DIR_NAME, PrivateBuild, ProjectCopyChange};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::suite::discovery::BuildSystem;
 use serde::{Deserialize, Serialize};
@@ -20,14 +20,14 @@ use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use steps::Steps;
+use steps::BuildCommandRunner;
 
 /// The name of the file, in deadheat's directory in the project, that records how the build was configured.
-const SETTINGS: &str = "settings.json";
+const BUILD_SETTINGS_FILE: &str = "settings.json";
 
 /// A build system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Kind {
+pub enum ProjectBuildSystem {
     /// A project with a `CMakeLists.txt`.
     CMake,
     /// A project with a `meson.build`.
@@ -40,9 +40,9 @@ pub enum Kind {
 
 /// A project, and all that its build depends on apart from the sources. If any of it changes, the project is built from scratch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Project {
+pub struct SourceProject {
     /// The project's build system.
-    pub kind: Kind,
+    pub kind: ProjectBuildSystem,
     source: OsString,
     /// The user's arguments for `cmake`, `meson setup`, `make` or `pip install`.
     arguments: Vec<OsString>,
@@ -56,9 +56,9 @@ pub struct Project {
     pub interpreter: Option<OsString>,
 }
 
-/// The result of a build.
+/// The result of building a project, which says how its tests are found: in a build directory, by a test command, or in a Python package.
 #[derive(Debug)]
-pub enum Built {
+pub enum BuiltProject {
     /// A build directory that lists its tests.
     Directory {
         /// The build system that has made the build directory.
@@ -72,7 +72,7 @@ pub enum Built {
     },
     /// A command that builds and runs the tests in a directory. It must be prefixed with `launcher`.
     Command {
-        /// The prefix that makes a command run as a step of the private build.
+        /// The words to put before a command so that it runs in the private copy of the project, like a step of deadheat's build.
         launcher: Vec<OsString>,
         /// The test command and its arguments.
         words: Vec<OsString>,
@@ -88,27 +88,33 @@ pub enum Built {
     },
 }
 
-impl Project {
+impl SourceProject {
     /// Recognises the project whose top directory is `source`. If `arguments` is `None`, the arguments of its last build are used.
-    pub fn recognise(source: &Path, arguments: Option<&[OsString]>) -> Option<Project> {
+    pub fn detect_in_directory(source: &Path, arguments: Option<&[OsString]>) -> Option<SourceProject> {
         let has = |name: &str| source.join(name).is_file();
         let kind = match () {
-            () if python::is_extension(source) => Kind::Python,
-            () if has("CMakeLists.txt") => Kind::CMake,
-            () if has("meson.build") => Kind::Meson,
-            () if make::FILES.into_iter().chain(["configure", "configure.ac"]).any(has) => Kind::Make,
+            () if python::is_extension_package(source) => ProjectBuildSystem::Python,
+            () if has("CMakeLists.txt") => ProjectBuildSystem::CMake,
+            () if has("meson.build") => ProjectBuildSystem::Meson,
+            () if make::MAKEFILE_NAMES
+                .into_iter()
+                .chain(["configure", "configure.ac"])
+                .any(has) =>
+            {
+                ProjectBuildSystem::Make
+            }
             () => return None,
         };
         let remembered = || {
             Some(
-                Project::configured_in(source)
+                SourceProject::read_last_build_settings(source)
                     .filter(|last| last.kind == kind)?
                     .arguments,
             )
         };
         let tool = std::env::current_exe().unwrap_or_default();
         let identity = tool.metadata().ok().map(|file| (file.len(), file.modified().ok()));
-        Some(Project {
+        Some(SourceProject {
             kind,
             source: source.into(),
             arguments: arguments.map(Into::into).or_else(remembered).unwrap_or_default(),
@@ -118,60 +124,68 @@ impl Project {
         })
     }
 
-    /// The project whose private build contains this program or working directory, with the settings of that build.
-    pub fn of_program(path: &Path) -> Option<Project> {
+    /// The project whose instrumented build (in a private copy of the sources) contains this program or working directory, with the
+    /// settings of that build.
+    pub fn from_built_program(path: &Path) -> Option<SourceProject> {
         let in_project = || {
             Some(
                 path.ancestors()
-                    .find(|above| above.ends_with(PROJECT_BUILD))?
+                    .find(|above| above.ends_with(PROJECT_BUILD_DIR_NAME))?
                     .to_owned(),
             )
         };
-        let original = private_build::original(path).or_else(in_project)?;
+        let original = private_build::original_path_of_copy(path).or_else(in_project)?;
         let (source, last) = original
             .ancestors()
-            .find_map(|above| Some((above, Project::configured_in(above)?)))?;
-        Some(Project {
+            .find_map(|above| Some((above, SourceProject::read_last_build_settings(above)?)))?;
+        Some(SourceProject {
             configuration: last.configuration,
             interpreter: last.interpreter,
-            ..Project::recognise(source, None)?
+            ..SourceProject::detect_in_directory(source, None)?
         })
     }
 
-    fn configured_in(source: &Path) -> Option<Project> {
-        serde_json::from_slice(&fs::read(source.join(PROJECT_BUILD).join(SETTINGS)).ok()?).ok()
+    fn read_last_build_settings(source: &Path) -> Option<SourceProject> {
+        serde_json::from_slice(&fs::read(source.join(PROJECT_BUILD_DIR_NAME).join(BUILD_SETTINGS_FILE)).ok()?).ok()
     }
 
     /// The project's source directory.
-    pub fn source(&self) -> &Path {
+    pub fn source_directory(&self) -> &Path {
         self.source.as_ref()
     }
 
-    /// Brings the build up to date. A Make project is only copied and configured.
-    pub fn build(&self, wanted: Wanted<'_>) -> Result<Built, Refusal> {
-        self.with_steps(|steps, change| match self.kind {
-            Kind::CMake => cmake::build(steps, change, wanted),
-            Kind::Meson => meson::build(steps, wanted),
-            Kind::Make => make::prepare(steps),
-            Kind::Python => python::install(steps, change),
+    /// Brings the instrumented build of the project up to date, as far as the `wanted` tests need it. A Make project is only copied and
+    /// configured.
+    pub fn build(&self, wanted: BuildGoal<'_>) -> Result<BuiltProject, Refusal> {
+        self.build_in_private_copy(|steps, change| match self.kind {
+            ProjectBuildSystem::CMake => cmake::build(steps, change, wanted),
+            ProjectBuildSystem::Meson => meson::build(steps, wanted),
+            ProjectBuildSystem::Make => make::prepare_test_command(steps),
+            ProjectBuildSystem::Python => python::install_in_private_venv(steps, change),
         })
     }
 
     /// Rebuilds what a program needs after a change. If only the whole test command can show whether the program is still a test, that
     /// command is returned instead, for the caller to run.
-    pub fn rebuild(&self, program: &Path) -> Result<Option<Built>, Refusal> {
+    pub fn rebuild(&self, program: &Path) -> Result<Option<BuiltProject>, Refusal> {
         match self.kind {
-            Kind::Make => self.with_steps(|steps, _| make::rebuild(steps, program)),
-            _ => self.build(Wanted::Program(program)).map(|_| None),
+            ProjectBuildSystem::Make => self.build_in_private_copy(|steps, _| make::rebuild_program(steps, program)),
+            _ => self.build(BuildGoal::Program(program)).map(|_| None),
         }
     }
 
-    /// Updates the copy of the sources, and runs the steps of a build in it.
-    fn with_steps<T>(&self, build: impl FnOnce(&Steps<'_>, Change) -> Result<T, Refusal>) -> Result<T, Refusal> {
+    /// Updates the private copy of the project's sources, and calls `build` with a runner for build commands in that copy.
+    fn build_in_private_copy<T>(
+        &self,
+        build: impl FnOnce(&BuildCommandRunner<'_>, ProjectCopyChange) -> Result<T, Refusal>,
+    ) -> Result<T, Refusal> {
         let not_copied =
             |error: io::Error| Refusal::Failed(format!("the project cannot be copied for its build: {error}"));
-        let (private, _lock) =
-            PrivateBuild::claim(self.source(), &self.source().join(PROJECT_BUILD)).map_err(not_copied)?;
+        let (private, _lock) = PrivateBuild::claim(
+            self.source_directory(),
+            &self.source_directory().join(PROJECT_BUILD_DIR_NAME),
+        )
+        .map_err(not_copied)?;
         let words = self
             .arguments
             .iter()
@@ -181,25 +195,25 @@ impl Project {
             .map(|words| format!(", with the options{words}"))
             .unwrap_or_default();
         anstream::eprintln!("deadheat: building a copy of this {:?} project{options}", self.kind);
-        let steps = Steps::new(self, private);
-        let change = self.prepare(&steps).map_err(not_copied)?;
+        let steps = BuildCommandRunner::new(self, private);
+        let change = self.update_private_copy(&steps).map_err(not_copied)?;
         let result = build(&steps, change);
         steps.private.settle().map_err(not_copied)?;
         result
     }
 
-    fn prepare(&self, steps: &Steps<'_>) -> io::Result<Change> {
-        let own = self.source().join(PROJECT_BUILD);
-        if Project::configured_in(self.source()).as_ref() != Some(self) {
-            steps.private.invalidate()?;
+    fn update_private_copy(&self, steps: &BuildCommandRunner<'_>) -> io::Result<ProjectCopyChange> {
+        let own = self.source_directory().join(PROJECT_BUILD_DIR_NAME);
+        if SourceProject::read_last_build_settings(self.source_directory()).as_ref() != Some(self) {
+            steps.private.invalidate_copy()?;
             fs::write(own.join(".gitignore"), "*\n")?;
-            fs::write(own.join(SETTINGS), serde_json::to_vec(self)?)?;
+            fs::write(own.join(BUILD_SETTINGS_FILE), serde_json::to_vec(self)?)?;
         }
-        let has_build_directory = matches!(self.kind, Kind::CMake | Kind::Meson);
+        let has_build_directory = matches!(self.kind, ProjectBuildSystem::CMake | ProjectBuildSystem::Meson);
         let change = steps.private.update(&Needs {
             is_incremental: has_build_directory,
-            replaces_compilers: self.kind != Kind::Python,
-            keeps_assertions: self.kind != Kind::Python && !self.is_given("-DNDEBUG"),
+            replaces_compilers: self.kind != ProjectBuildSystem::Python,
+            keeps_assertions: self.kind != ProjectBuildSystem::Python && !self.has_argument_containing("-DNDEBUG"),
             ordinary_build: None,
         })?;
         fs::create_dir_all(&steps.directory)?;
@@ -215,7 +229,7 @@ impl Project {
     }
 
     /// Whether one of the user's build arguments contains this text.
-    fn is_given(&self, text: &str) -> bool {
+    fn has_argument_containing(&self, text: &str) -> bool {
         self.arguments.iter().any(|word| word.to_string_lossy().contains(text))
     }
 }

@@ -8,9 +8,9 @@ use std::time::{Duration, SystemTime};
 
 /// The variables in which GitHub Actions, GitLab CI and Jenkins name the commit.
 const COMMIT_VARIABLES: [&str; 3] = ["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"];
-const MODIFIED: &str = "-dirty";
+const GIT_DIRTY_SUFFIX: &str = "-dirty";
 
-fn git(directory: &Path, arguments: &[&str]) -> Option<String> {
+fn git_stdout(directory: &Path, arguments: &[&str]) -> Option<String> {
     let mut git = Command::new("git");
     git.args(["--no-optional-locks", "-c", "core.fsmonitor=false"])
         .args(arguments);
@@ -33,9 +33,9 @@ pub fn of(report: Option<&Report>) -> Provenance {
     let source = source.or(covered.map(PathBuf::from));
     let here = std::env::current_dir().unwrap_or_default();
     let mut directories = source.as_deref().and_then(Path::parent).into_iter().chain([&*here]);
-    let root = directories.find_map(|directory| git(directory, &["rev-parse", "--show-toplevel"]));
+    let root = directories.find_map(|directory| git_stdout(directory, &["rev-parse", "--show-toplevel"]));
     let root = root.map_or(here.clone(), PathBuf::from);
-    let described = git(
+    let described = git_stdout(
         &root,
         &["describe", "--always", "--abbrev=12", "--exclude=*", "--dirty"],
     );
@@ -48,8 +48,8 @@ pub fn of(report: Option<&Report>) -> Provenance {
     });
     Provenance {
         project: root.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-        is_modified: commit.as_ref().is_some_and(|commit| commit.ends_with(MODIFIED)),
-        commit: commit.map(|commit| commit.trim_end_matches(MODIFIED).into()),
+        is_modified: commit.as_ref().is_some_and(|commit| commit.ends_with(GIT_DIRTY_SUFFIX)),
+        commit: commit.map(|commit| commit.trim_end_matches(GIT_DIRTY_SUFFIX).into()),
         written: humantime::format_rfc3339_seconds(now).to_string(),
     }
 }

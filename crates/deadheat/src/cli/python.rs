@@ -1,4 +1,5 @@
-//! Python programs: finds out about the user's interpreter, and builds and caches its launcher (`python/` in this crate).
+//! Support for Python programs: inspects the user's interpreter, and builds and caches its launcher, an instrumented executable that embeds
+//! that interpreter (`python/` in this crate).
 
 use crate::driver::cache;
 use deadheat_campaign::confirm::Program;
@@ -9,17 +10,17 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-const LAUNCHER: &str = deadheat_campaign::confirm::PYTHON_LAUNCHER;
-/// The script beside the launcher that runs pytest.
+const LAUNCHER_FILE_NAME: &str = deadheat_campaign::confirm::PYTHON_LAUNCHER;
+/// The file name of the script that runs pytest. It lies beside the launcher, the instrumented executable that embeds Python.
 pub const PYTEST_SCRIPT: &str = "deadheat_pytest.py";
-const VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 15);
+const SUPPORTED_PYTHON_VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 15);
 /// The directory that the launcher's debug information names for its sources, so that its stack frames count as system code.
-const SOURCE_DIRECTORY: &str = "/usr/share/deadheat/python";
+const LAUNCHER_DEBUG_SOURCE_PATH: &str = "/usr/share/deadheat/python";
 
 macro_rules! sources {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../python/", $name)))),*] };
 }
-const UNINSTRUMENTED: [(&str, &str); 7] = sources!(
+const UNINSTRUMENTED_LAUNCHER_SOURCES: [(&str, &str); 7] = sources!(
     "main.c",
     "environment.c",
     "frames.c",
@@ -28,7 +29,7 @@ const UNINSTRUMENTED: [(&str, &str); 7] = sources!(
     "methods.c",
     "objects.c"
 );
-const OTHERS: [(&str, &str); 4] = sources!("lists.c", "hooks.h", "launcher.h", "deadheat_pytest.py");
+const OTHER_LAUNCHER_FILES: [(&str, &str); 4] = sources!("lists.c", "hooks.h", "launcher.h", "deadheat_pytest.py");
 
 /// Why an interpreter cannot run under deadheat.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +51,7 @@ pub enum PythonError {
 
 /// The facts about a Python interpreter that `describe.py` prints.
 #[derive(Debug, Deserialize, Hash)]
-struct Interpreter {
+struct DescribedPythonInterpreter {
     implementation: String,
     version: (u32, u32),
     build: String,
@@ -61,7 +62,7 @@ struct Interpreter {
 }
 
 /// Whether a command's name is that of a Python interpreter, such as `python3.14t`.
-fn is_interpreter(name: &OsStr) -> bool {
+fn is_python_interpreter_name(name: &OsStr) -> bool {
     let name = Path::new(name).file_name().unwrap_or_default().to_string_lossy();
     let version = name.strip_prefix("python").or(name.strip_prefix("pypy"));
     version.is_some_and(|version| {
@@ -73,16 +74,17 @@ fn is_interpreter(name: &OsStr) -> bool {
 }
 
 /// The interpreter that the user has named, or else the first of `python` and `python3` on `PATH`.
-pub fn interpreter(named: Option<&OsStr>) -> &OsStr {
+pub fn choose_interpreter(named: Option<&OsStr>) -> &OsStr {
     let has_python = Program::find("python".as_ref(), Vec::new()).is_ok();
     named.unwrap_or(OsStr::new(if has_python { "python" } else { "python3" }))
 }
 
-/// Finds a program as a shell would. A Python interpreter is replaced by its launcher, unless deadheat has linked it.
+/// Finds a program as a shell would. A Python interpreter is replaced by an instrumented launcher that embeds it, unless deadheat has
+/// linked that interpreter.
 pub fn find(name: &OsStr, arguments: Vec<OsString>) -> Result<Program, String> {
     let mut program = Program::find(name, arguments).map_err(|error| error.to_string())?;
-    if is_interpreter(name) && program.check().is_err() {
-        program.file = launcher(name).map_err(|error| error.to_string())?;
+    if is_python_interpreter_name(name) && program.check().is_err() {
+        program.file = find_or_build_launcher(name).map_err(|error| error.to_string())?;
     }
     // OpenBLAS starts its threads when numpy is imported, and runs can be forked only before the first thread.
     if program.is_python()
@@ -96,13 +98,15 @@ pub fn find(name: &OsStr, arguments: Vec<OsString>) -> Result<Program, String> {
     Ok(program)
 }
 
-fn launcher(name: &OsStr) -> Result<PathBuf, PythonError> {
+fn find_or_build_launcher(name: &OsStr) -> Result<PathBuf, PythonError> {
     let cannot_start = |why: String| PythonError::Start(name.to_string_lossy().into_owned(), why);
-    let described = output(Command::new(name).args(["-I", "-c", include_str!("../../python/describe.py")]));
+    let described =
+        stdout_of_successful_command(Command::new(name).args(["-I", "-c", include_str!("../../python/describe.py")]));
     let described = described.map_err(|error| cannot_start(error.to_string()))?;
-    let python: Interpreter = serde_json::from_slice(&described).map_err(|error| cannot_start(error.to_string()))?;
+    let python: DescribedPythonInterpreter =
+        serde_json::from_slice(&described).map_err(|error| cannot_start(error.to_string()))?;
     let executable = python.executable.clone();
-    if python.implementation != "cpython" || !VERSIONS.contains(&python.version) {
+    if python.implementation != "cpython" || !SUPPORTED_PYTHON_VERSIONS.contains(&python.version) {
         let (major, minor) = python.version;
         return Err(PythonError::Version(
             executable,
@@ -119,15 +123,22 @@ fn launcher(name: &OsStr) -> Result<PathBuf, PythonError> {
     }
     let parts = crate::driver::installation::directory();
     let built_with = ["deadheat_rt.o", crate::driver::installation::PASS].map(|part| hash_file(&parts.join(part)).ok());
-    let key = (&python, built_with, UNINSTRUMENTED, OTHERS);
-    let entry = cache::entry("python", key, |directory| build(&python, &library, directory));
+    let key = (
+        &python,
+        built_with,
+        UNINSTRUMENTED_LAUNCHER_SOURCES,
+        OTHER_LAUNCHER_FILES,
+    );
+    let entry = cache::find_or_create_entry("python", key, |directory| {
+        compile_launcher(&python, &library, directory)
+    });
     Ok(entry
         .map_err(|error| PythonError::Build(executable, error))?
-        .join(LAUNCHER))
+        .join(LAUNCHER_FILE_NAME))
 }
 
-fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<()> {
-    for (name, text) in UNINSTRUMENTED.iter().chain(&OTHERS) {
+fn compile_launcher(python: &DescribedPythonInterpreter, library: &Path, directory: &Path) -> io::Result<()> {
+    for (name, text) in UNINSTRUMENTED_LAUNCHER_SOURCES.iter().chain(&OTHER_LAUNCHER_FILES) {
         std::fs::write(directory.join(name), text)?;
     }
     let escaped = python
@@ -145,7 +156,10 @@ fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<(
             "-fno-omit-frame-pointer",
             "-fno-optimize-sibling-calls",
         ]);
-        compiler.arg(format!("-ffile-prefix-map={}={SOURCE_DIRECTORY}", directory.display()));
+        compiler.arg(format!(
+            "-ffile-prefix-map={}={LAUNCHER_DEBUG_SOURCE_PATH}",
+            directory.display()
+        ));
         compiler.arg(format!(
             "-DPYTHON_EXECUTABLE=\"{}\"",
             String::from_iter(escaped.clone())
@@ -155,28 +169,28 @@ fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<(
             .arg(&python.include)
             .arg("-I")
             .arg(python.include.join("internal"));
-        output(compiler.current_dir(directory)).map(drop)
+        stdout_of_successful_command(compiler.current_dir(directory)).map(drop)
     };
     let clang = crate::driver::uninstrumented_compiler().map_err(io::Error::other)?;
     common(
         crate::driver::clang::command(&clang, &[])
             .args(["-c", "-fvisibility=hidden"])
-            .args(UNINSTRUMENTED.map(|(name, _)| name)),
+            .args(UNINSTRUMENTED_LAUNCHER_SOURCES.map(|(name, _)| name)),
     )?;
     let mut linker = Command::new(std::env::current_exe()?);
     linker
         .arg("cc")
         .arg(directory.join("lists.c"))
-        .args(UNINSTRUMENTED.map(|(name, _)| name.replace(".c", ".o")));
+        .args(UNINSTRUMENTED_LAUNCHER_SOURCES.map(|(name, _)| name.replace(".c", ".o")));
     linker
         .arg(library)
         .args(["-Xlinker", "-rpath", "-Xlinker"])
         .args(library.parent());
-    common(linker.args(["-Wl,--export-dynamic-symbol=Py*", "-o", LAUNCHER]))
+    common(linker.args(["-Wl,--export-dynamic-symbol=Py*", "-o", LAUNCHER_FILE_NAME]))
 }
 
 /// The standard output of a command. If it fails, the error has its standard error.
-fn output(command: &mut Command) -> io::Result<Vec<u8>> {
+fn stdout_of_successful_command(command: &mut Command) -> io::Result<Vec<u8>> {
     let output = command.stdin(Stdio::null()).output()?;
     match output.status.success() {
         true => Ok(output.stdout),
@@ -200,7 +214,7 @@ mod tests {
             "python3-config",
         ];
         assert_eq!(
-            names.map(|name| is_interpreter(name.as_ref())),
+            names.map(|name| is_python_interpreter_name(name.as_ref())),
             [true, true, true, false, false]
         );
     }

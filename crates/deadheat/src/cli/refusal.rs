@@ -19,7 +19,7 @@ pub(super) fn misused(error: &dyn std::fmt::Display) -> ExitCode {
     ExitCode::from(exit::USAGE)
 }
 
-/// Why a hunt did not begin.
+/// An error that keeps a command from doing its work: wrong usage, or a failure. Each has its own exit status.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
     /// The command was used wrongly.

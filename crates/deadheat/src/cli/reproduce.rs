@@ -1,4 +1,4 @@
-//! `cargo deadheat reproduce`.
+//! `cargo deadheat reproduce`: prints the calls of a generated test's finding as a plain Rust test, and tries that test without deadheat.
 
 use super::refusal::failed;
 use crate::driver::rust::cargo::Cargo;
@@ -31,10 +31,10 @@ struct Reproduce {
 
 pub(super) fn run(arguments: &[OsString]) -> ExitCode {
     let parsed = Reproduce::parse_from([OsString::from("cargo deadheat reproduce")].iter().chain(arguments));
-    reproduce(parsed).map_or_else(|error| failed(&error.to_string()), |()| ExitCode::SUCCESS)
+    print_and_try_reproducer(parsed).map_or_else(|error| failed(&error.to_string()), |()| ExitCode::SUCCESS)
 }
 
-fn reproduce(arguments: Reproduce) -> Result<(), Box<dyn Error>> {
+fn print_and_try_reproducer(arguments: Reproduce) -> Result<(), Box<dyn Error>> {
     let directory = match arguments.store {
         Some(directory) => directory,
         None => Cargo::find(&[])?.store(),
@@ -59,7 +59,7 @@ fn reproduce(arguments: Reproduce) -> Result<(), Box<dyn Error>> {
         .find(|file| file.is_file());
     let file = file.ok_or_else(|| format!("{} is not in this workspace", source.file))?;
     let text = text_file::read(&file, text_file::LIST_LIMIT)?;
-    let test = deadheat_reproducer::write(&text, source.line, scenario)?;
+    let test = deadheat_reproducer::generate_reproducer(&text, source.line, scenario)?;
     anstream::println!("{}", printable_lines(test.trim_end()));
     if !arguments.no_trial {
         let manifest = file
@@ -68,7 +68,7 @@ fn reproduce(arguments: Reproduce) -> Result<(), Box<dyn Error>> {
             .find(|path| path.is_file());
         let manifest = manifest.ok_or_else(|| format!("{} is in no package", source.file))?;
         anstream::eprintln!("deadheat: trying the test with plain `cargo test`");
-        let trial = deadheat_reproducer::try_natively(&manifest, &test, arguments.offline)?;
+        let trial = deadheat_reproducer::build_and_run_reproducer(&manifest, &test, arguments.offline)?;
         anstream::eprintln!("{}", printable_lines(&trial.to_string()));
     }
     Ok(())

@@ -1,14 +1,14 @@
-//! `--shard` and `--engine`, which `test`, `hunt` and `scan` share.
+//! The options `--shard` and `--engine`, with which `test`, `hunt` and `scan` split their work among machines.
 
 use super::arguments::groups::{Completeness, Output};
 use super::refusal::Refusal;
-use super::slurm::{self, task::Task};
+use super::slurm::{self, task::SlurmTask};
 use clap::{Args, ValueEnum};
 use deadheat_campaign::report::notice::ShardNotice;
 use deadheat_campaign::report::{Format, Verdict};
-use deadheat_campaign::shard::job::{Part, Whole, Work};
-use deadheat_campaign::shard::times::Times;
-use deadheat_campaign::shard::{MAX_SHARDS, Shard, record};
+use deadheat_campaign::shard::job::{ShardAssignment, Whole, Work};
+use deadheat_campaign::shard::times::WorkUnitDurations;
+use deadheat_campaign::shard::{MAX_SHARDS, ShardId, record};
 use deadheat_campaign::store::StoreError;
 use deadheat_campaign::{Hunt, HuntError};
 use std::ffi::OsString;
@@ -25,7 +25,7 @@ pub struct Sharding {
     /// Do only part I of N, counted from 1; `deadheat merge` combines the parts. The default store is then
     /// .deadheat/shard-I-of-N
     #[arg(long, value_name = "I/N", conflicts_with = "shards", help_heading = HEADING)]
-    shard: Option<Shard>,
+    shard: Option<ShardId>,
     /// Balance the shards by the times in this earlier store. Every shard needs the same one
     #[arg(long, value_name = "STORE", help_heading = HEADING)]
     shard_times: Option<PathBuf>,
@@ -47,15 +47,15 @@ enum Engine {
     Slurm,
 }
 
-/// What splitting needs to know of the command.
+/// The details of a command that are needed to split its work into shards.
 pub struct Request<'a> {
-    /// The store of the whole job.
+    /// The directory in which the findings of the whole job, across all shards, are stored.
     pub store: PathBuf,
-    /// Whether the user has named none.
+    /// Whether `store` is the default directory, because the user has not given `--store`.
     pub is_default_store: bool,
     /// The program's standard input.
     pub stdin: &'a [u8],
-    /// The verdict that ends the job, with `--fail-fast`.
+    /// With `--fail-fast`, the weakest verdict of a finding that ends the whole job.
     pub enough: Option<Verdict>,
     pub output: &'a Output,
     pub completeness: Completeness,
@@ -63,15 +63,15 @@ pub struct Request<'a> {
 
 /// The shard that this process runs.
 pub struct Share {
-    pub part: Part,
-    /// Its own store.
+    pub part: ShardAssignment,
+    /// The directory in which this shard stores its findings.
     pub store: PathBuf,
-    /// About how the job was split.
+    /// A notice for the report about how the job was split, such as that no earlier times were available.
     notice: Option<ShardNotice>,
 }
 
 impl Sharding {
-    /// Whether the job is split.
+    /// Whether the job is split into shards, by `--shard` or `--engine slurm`.
     pub fn is_used(&self) -> bool {
         self.shard.is_some() || self.engine == Engine::Slurm
     }
@@ -84,7 +84,7 @@ impl Sharding {
             (Engine::Local, _) if !self.sbatch.is_empty() => "--sbatch needs --engine slurm",
             _ if self.shard_times.is_some() && !self.is_used() => "--shard-times needs --shard or --engine slurm",
             _ => {
-                if self.task().is_some() {
+                if self.current_slurm_task().is_some() {
                     (output.output, output.format) = (None, Format::Human);
                 }
                 return Ok(());
@@ -93,24 +93,24 @@ impl Sharding {
         Err(Refusal::Usage(refusal.into()))
     }
 
-    fn task(&self) -> Option<Task> {
-        Task::of_this_process().filter(|_| self.engine == Engine::Slurm)
+    fn current_slurm_task(&self) -> Option<SlurmTask> {
+        SlurmTask::from_environment().filter(|_| self.engine == Engine::Slurm)
     }
 
-    /// Decides what this process does of a job. It goes on with the whole job or with a share, or it has the job done by
-    /// Slurm, writes the report, and breaks with the exit status.
+    /// Decides which part of a job this process does. Returns `Continue` with its shard, or with `None` for the whole job. With `--engine
+    /// slurm`, it has Slurm do the job, writes the report, and returns `Break` with the exit status.
     pub fn begin(
         &self,
         work: Work,
         whole: impl FnOnce() -> Whole,
         request: &Request<'_>,
     ) -> Result<ControlFlow<ExitCode, Option<Share>>, Refusal> {
-        let (shard, store, (times, notice)) = match (self.task(), self.shards, self.shard) {
-            (Some(task), ..) => (task.shard, task.store.clone(), (task.times()?, None)),
+        let (shard, store, (times, notice)) = match (self.current_slurm_task(), self.shards, self.shard) {
+            (Some(task), ..) => (task.shard, task.store.clone(), (task.read_submitted_durations()?, None)),
             (None, Some(count), _) => {
-                let (times, notice) = self.times()?;
+                let (times, notice) = self.read_earlier_durations()?;
                 notice.inspect(|notice| anstream::eprintln!("deadheat: note: {notice}"));
-                return slurm::run(&whole(), count, &times, &self.sbatch, request).map(ControlFlow::Break);
+                return slurm::run_as_job_array(&whole(), count, &times, &self.sbatch, request).map(ControlFlow::Break);
             }
             (None, None, Some(shard)) => {
                 let own = format!("shard-{}-of-{}", shard.index, shard.count);
@@ -118,28 +118,29 @@ impl Sharding {
                     true => request.store.join(own),
                     false => request.store.clone(),
                 };
-                (shard, store, self.times()?)
+                (shard, store, self.read_earlier_durations()?)
             }
             (None, None, None) => {
                 // The results of shards that the store has are replaced. A store that cannot be written keeps both.
-                let _ = record::remove(&request.store, |header| header.job.work == work);
+                let _ = record::remove_outdated(&request.store, |header| header.job.work == work);
                 return Ok(ControlFlow::Continue(None));
             }
         };
-        let part = whole().part(shard, &times);
-        let outdated = record::remove(&store, |header| header.shard == shard || header.job != part.job);
+        let part = whole().assignment_for(shard, &times);
+        let outdated = record::remove_outdated(&store, |header| header.shard == shard || header.job != part.job);
         outdated.map_err(|error| HuntError::from(StoreError::Shard(error)))?;
         Ok(ControlFlow::Continue(Some(Share { part, store, notice })))
     }
 
-    /// The first run of a CI pipeline has no earlier store, so a missing one is no error.
-    fn times(&self) -> Result<(Times, Option<ShardNotice>), HuntError> {
-        match self.shard_times.as_deref().map(Times::of_store) {
-            None => Ok((Times::default(), None)),
+    /// Reads the durations that balance the shards from the store of `--shard-times`. The first run of a CI pipeline has no earlier store,
+    /// so a missing one is no error.
+    fn read_earlier_durations(&self) -> Result<(WorkUnitDurations, Option<ShardNotice>), HuntError> {
+        match self.shard_times.as_deref().map(WorkUnitDurations::from_store) {
+            None => Ok((WorkUnitDurations::default(), None)),
             Some(Ok(times)) => Ok((times, None)),
             Some(Err(StoreError::Missing(store))) => {
                 let notice = ShardNotice::NoTimes(store.display().to_string());
-                Ok((Times::default(), Some(notice)))
+                Ok((WorkUnitDurations::default(), Some(notice)))
             }
             Some(Err(error)) => Err(error.into()),
         }
@@ -150,11 +151,11 @@ impl Share {
     /// Stores the shard's results for a merge, and makes its report say that it is one shard's.
     pub fn finish(self, hunt: &mut Hunt) -> Result<(), Refusal> {
         hunt.report.notices.extend(self.notice.map(Into::into));
-        record::save(&self.store, &self.part, hunt).map_err(HuntError::from)?;
+        record::save_shard_results(&self.store, &self.part, hunt).map_err(HuntError::from)?;
         let part = ShardNotice::Part {
             shard: (self.part.shard.index, self.part.shard.count),
             work: self.part.job.work,
-            units: (self.part.units.len(), self.part.all),
+            units: (self.part.units.len(), self.part.total_units),
             store: self.store.display().to_string(),
         };
         hunt.report.notices.insert(0, part.into());

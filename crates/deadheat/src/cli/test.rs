@@ -11,9 +11,9 @@ mod pytest;
 mod recognised;
 
 use super::arguments::groups::{Completeness, Output, Runs};
-use super::config::{Config, Configured, Scope};
+use super::config::{Config, Configured, OverridableSettings};
 use super::hunting;
-use super::project::Kind;
+use super::project::ProjectBuildSystem;
 use super::refusal::Refusal;
 use super::sharding::{Request, Sharding};
 use super::{duration, output, stdin};
@@ -22,9 +22,9 @@ use deadheat_campaign::confirm::Program;
 use deadheat_campaign::options::Asked;
 use deadheat_campaign::report::test_result::TestResult;
 use deadheat_campaign::report::{Format, Notice};
-use deadheat_campaign::session::test_suite::{DEFAULT_LIMIT, Settings, TestSuite};
+use deadheat_campaign::session::test_suite::{DEFAULT_RUN_TIMEOUT, TestSettings, TestSuite};
 use deadheat_campaign::shard::job::{Whole, Work};
-use deadheat_campaign::suite::discovery::{BuildSystem, Discovered, Discovery};
+use deadheat_campaign::suite::discovery::{BuildSystem, DiscoveredTests, TestDiscovery};
 use deadheat_campaign::suite::test_case;
 use deadheat_campaign::{Extent, HuntError, Options, Session, price, store};
 use regex_lite::Regex;
@@ -35,15 +35,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The budget of a test that has no price.
-const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
-/// That of a Python test, which may be the one that pays for the suite's start-ups.
+/// The default time budget for searching one test, when the suite's automatic budget does not apply to it, as with `--require-complete` or
+/// a higher effort.
+const DEFAULT_TEST_TIME_BUDGET: Duration = Duration::from_secs(10);
+/// The default time budget of a Python test. It is larger, because any test may be the one that pays for the suite's interpreter start-ups.
 const DEFAULT_PYTHON_BUDGET: Duration = Duration::from_secs(60);
-/// That of a generated test, which stands for many tests.
-const DEFAULT_SCENARIO_BUDGET: Duration = Duration::from_secs(60);
+/// The default time budget of a generated test (one that uses `deadheat-api`). It is larger, because such a test stands for many tests.
+const DEFAULT_GENERATED_TEST_BUDGET: Duration = Duration::from_secs(60);
 
 /// The end of `deadheat test --help`.
-pub const EXAMPLES: &str = "\
+pub const TEST_AFTER_HELP: &str = "\
 Examples:
 
   deadheat test                                   build and test this project
@@ -144,7 +145,7 @@ pub struct TestOptions {
     sharding: Sharding,
 }
 
-/// Where tests come from.
+/// A source of tests: a build directory, a cargo workspace, a test executable, a shell command or a pytest suite.
 pub enum Place {
     /// A CMake or Meson build directory.
     Build(BuildSystem, PathBuf),
@@ -159,8 +160,8 @@ pub enum Place {
 }
 
 impl Place {
-    /// Whether its arguments may select only some of its tests.
-    fn is_narrowed(&self) -> bool {
+    /// Whether the arguments of this source of tests may select only some of its tests.
+    fn may_select_subset_of_tests(&self) -> bool {
         match self {
             Place::Build(..) => false,
             Place::Command(..) => true,
@@ -175,11 +176,11 @@ impl Place {
         }
     }
 
-    fn of(path: &Path, test: &Test) -> Result<Place, Refusal> {
+    fn test_source_for_path(path: &Path, test: &Test) -> Result<Place, Refusal> {
         let absolute = path.canonicalize();
         let absolute = absolute.map_err(|error| Refusal::Failed(format!("{}: {error}", path.display())))?;
         let cargo = |directory: &Path| {
-            let arguments = [test.cargo.words(), vec!["--".into()], test.arguments.clone()].concat();
+            let arguments = [test.cargo.cargo_arguments(), vec!["--".into()], test.arguments.clone()].concat();
             Ok(Place::Cargo(directory.into(), arguments))
         };
         let has = |directory: &Path, name| directory.join(name).is_file();
@@ -193,7 +194,7 @@ impl Place {
             };
             let program = Program::find(name.as_os_str(), test.arguments.clone()).map_err(HuntError::from)?;
             Ok(Place::Executable(program))
-        } else if let Some(system) = BuildSystem::of(&absolute) {
+        } else if let Some(system) = BuildSystem::detect_in_directory(&absolute) {
             Ok(Place::Build(system, absolute))
         } else if has(&absolute, "Cargo.toml") {
             cargo(&absolute)
@@ -220,7 +221,7 @@ impl Place {
         }
     }
 
-    fn path(&self) -> &Path {
+    fn directory_or_executable_path(&self) -> &Path {
         match self {
             Place::Build(_, directory) | Place::Cargo(directory, _) => directory,
             Place::Executable(program) => &program.file,
@@ -228,54 +229,68 @@ impl Place {
         }
     }
 
-    fn name(&self) -> String {
+    fn display_name(&self) -> String {
         match self {
             Place::Command(name, _) => name.clone(),
-            place => place.path().to_string_lossy().into_owned(),
+            place => place.directory_or_executable_path().to_string_lossy().into_owned(),
         }
     }
 
     /// The directories from which the search for `deadheat.toml` goes upwards.
-    fn homes(&self) -> Vec<PathBuf> {
+    fn config_search_directories(&self) -> Vec<PathBuf> {
         let sources = match self {
-            Place::Build(system, directory) => system.sources(directory),
+            Place::Build(system, directory) => system.source_directory(directory),
             _ => None,
         };
-        sources.into_iter().chain([self.path().into()]).collect()
+        sources
+            .into_iter()
+            .chain([self.directory_or_executable_path().into()])
+            .collect()
     }
 }
 
 /// `deadheat test`.
 pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
     (test.options.hunts_whole_scripts, test.options.python_threads) = (test.whole_scripts, test.threads.unwrap_or(1));
-    let project = recognised::project(&test);
-    let is_python = test.pytest || project.as_ref().is_some_and(|project| project.kind == Kind::Python);
+    let project = recognised::project_to_build(&test);
+    let is_python = test.pytest
+        || project
+            .as_ref()
+            .is_some_and(|project| project.kind == ProjectBuildSystem::Python);
     let result = match project {
         _ if !is_python && (test.threads.is_some() || test.python.is_some()) => Err(Refusal::Usage(
             "--threads and --python need --pytest, or the top directory of a Python extension".into(),
         )),
-        Some(project) => test.options.serve_project(&project, notices),
-        None => places(&test).and_then(|places| test.options.serve(&places, notices)),
+        Some(project) => test.options.build_and_test_project(&project, notices),
+        None => test_sources_from_arguments(&test).and_then(|places| test.options.run_suite(&places, notices)),
     };
     result.unwrap_or_else(|refusal| refusal.exit())
 }
 
-fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
+fn test_sources_from_arguments(test: &Test) -> Result<Vec<Place>, Refusal> {
     if test.pytest {
         let arguments = Vec::from_iter(test.paths.iter().map(OsString::from).chain(test.arguments.clone()));
-        let command = pytest::command(test.python.as_deref(), test.options.python_threads, &arguments)?;
+        let command = pytest::collection_command(test.python.as_deref(), test.options.python_threads, &arguments)?;
         return Ok(vec![Place::Pytest(command)]);
     }
     let here = [PathBuf::from(".")];
     let mut places: Vec<Place> = Vec::new();
-    places.extend(test.command.as_deref().map(command::place).transpose()?);
+    places.extend(
+        test.command
+            .as_deref()
+            .map(command::test_source_for_command)
+            .transpose()?,
+    );
     for path in if test.paths.is_empty() && places.is_empty() {
         &here[..]
     } else {
         &test.paths
     } {
-        let place = Place::of(path, test)?;
-        if !places.iter().any(|known| known.path() == place.path()) {
+        let place = Place::test_source_for_path(path, test)?;
+        if !places
+            .iter()
+            .any(|known| known.directory_or_executable_path() == place.directory_or_executable_path())
+        {
             places.push(place);
         }
     }
@@ -284,7 +299,7 @@ fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
             "the tests of a build directory take no arguments after `--`; select tests with --filter".into(),
         ));
     }
-    match test.cargo.words().first() {
+    match test.cargo.cargo_arguments().first() {
         Some(option) if !places.iter().any(|place| matches!(place, Place::Cargo(..))) => Err(Refusal::Usage(format!(
             "{} is an option for cargo, but no PATH is a cargo workspace",
             option.display()
@@ -295,27 +310,30 @@ fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
 
 /// Runs the tests of these places as one suite.
 pub fn run(places: &[Place], mut given: TestOptions, notices: Vec<Notice>) -> ExitCode {
-    given.serve(places, notices).unwrap_or_else(|refusal| refusal.exit())
+    given
+        .run_suite(places, notices)
+        .unwrap_or_else(|refusal| refusal.exit())
 }
 
-/// What follows from the options and the configuration file.
-struct Prepared {
+/// The settings of a suite, resolved from the command line and the configuration file before anything is built or run.
+struct ResolvedSuiteOptions {
     config: Config,
-    command_line: Scope,
+    command_line: OverridableSettings,
     options: Options,
 }
 
-impl Prepared {
-    /// The longest limit that any test has for a run. A command's programs are not known by their names while it runs.
-    fn longest_limit(&self) -> Duration {
-        let overrides = self.config.timeouts();
-        overrides.fold(self.options.limit.unwrap_or(DEFAULT_LIMIT), Duration::max)
+impl ResolvedSuiteOptions {
+    /// The longest time limit for a run that any test has. It applies to the programs of a test command, whose test names are not known
+    /// while it runs.
+    fn longest_run_timeout(&self) -> Duration {
+        let overrides = self.config.timeouts_set_by_overrides();
+        overrides.fold(self.options.limit.unwrap_or(DEFAULT_RUN_TIMEOUT), Duration::max)
     }
 }
 
 impl TestOptions {
     /// Checks the options and reads the configuration, before anything is built or run.
-    fn prepare(&mut self, homes: &[PathBuf]) -> Result<Prepared, Refusal> {
+    fn resolve_options_and_config(&mut self, homes: &[PathBuf]) -> Result<ResolvedSuiteOptions, Refusal> {
         if self.runs.input.is_some() {
             return Err(Refusal::Usage(
                 "--input cannot be used with `deadheat test`, where each test is its own input".into(),
@@ -323,7 +341,7 @@ impl TestOptions {
         }
         self.sharding.prepare(&mut self.output)?;
         let config = self.configured.load(homes, self.output.quiet)?;
-        let command_line = Scope::of_command_line(self.budget, &self.runs, self.completeness);
+        let command_line = OverridableSettings::from_command_line(self.budget, &self.runs, self.completeness);
         config.complete(&mut self.runs, &mut self.completeness);
         self.output.fail_by_default_on(config.fail_on);
         let total = self
@@ -332,7 +350,7 @@ impl TestOptions {
         if self.budget.is_some_and(|budget| budget.is_zero()) && self.runs.runs.is_none() {
             return Err(Refusal::Usage("--budget 0s leaves no time for a single run".into()));
         }
-        Ok(Prepared {
+        Ok(ResolvedSuiteOptions {
             options: hunting::reporting(Extent::Hunt, total, &self.runs, &self.output)?,
             config,
             command_line,
@@ -340,48 +358,62 @@ impl TestOptions {
     }
 
     /// The suite of these tests, with the settings of those that are selected.
-    fn suite(&self, name: String, store: PathBuf, found: Discovered, prepared: &Prepared) -> TestSuite {
-        let settings = |test| self.selects(test).then(|| settings(test, prepared, self.completeness));
+    fn assemble_suite(
+        &self,
+        name: String,
+        store: PathBuf,
+        found: DiscoveredTests,
+        prepared: &ResolvedSuiteOptions,
+    ) -> TestSuite {
+        let settings = |test| {
+            self.passes_name_and_label_filters(test)
+                .then(|| settings_for_test(test, prepared, self.completeness))
+        };
         TestSuite {
             name,
             store,
-            pool: price::SUITE_POOL,
-            is_part: false,
-            is_narrowed: false,
+            unassigned_budget: price::SUITE_POOL_BUDGET,
+            is_shard: false,
+            may_omit_tests: false,
             settings: found.tests.iter().map(settings).collect(),
             tests: found.tests,
             notices: found.notices,
         }
     }
 
-    fn serve(&mut self, places: &[Place], notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
-        let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
-        let prepared = self.prepare(&homes)?;
+    fn run_suite(&mut self, places: &[Place], notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
+        let homes: Vec<PathBuf> = places
+            .iter()
+            .take(1)
+            .flat_map(Place::config_search_directories)
+            .collect();
+        let prepared = self.resolve_options_and_config(&homes)?;
         Ok(self
-            .serve_prepared(places, &prepared, None, notices)?
+            .run_suite_with_resolved_options(places, &prepared, None, notices)?
             .unwrap_or_default())
     }
 
-    /// Tests the places, and returns the exit status. Returns none, without a report, if a partial build may have failed a test.
-    fn serve_prepared(
+    /// Discovers and tests the tests of `places`, writes the report, and returns the exit status. Returns `None`, without a report, if a
+    /// test may have failed only because the project was built in part.
+    fn run_suite_with_resolved_options(
         &mut self,
         places: &[Place],
-        prepared: &Prepared,
+        prepared: &ResolvedSuiteOptions,
         mut default_store: Option<PathBuf>,
         notices: Vec<Notice>,
     ) -> Result<Option<ExitCode>, Refusal> {
         let options = &prepared.options;
-        let mut discovery = Discovery::default();
+        let mut discovery = TestDiscovery::default();
         for place in places {
-            match self.discover(place, &mut discovery, prepared)? {
+            match self.discover_tests(place, &mut discovery, prepared)? {
                 ControlFlow::Continue(store) => default_store = default_store.or(Some(store)),
                 ControlFlow::Break(status) => return Ok(Some(status)),
             }
         }
         let store = self.runs.store.clone().or(default_store).unwrap_or_default();
         if places.iter().any(|place| matches!(place, Place::Build(..))) {
-            let project = Vec::from_iter(places.iter().flat_map(Place::homes));
-            self.add_scripts(&mut discovery, &store, &project, prepared)?;
+            let project = Vec::from_iter(places.iter().flat_map(Place::config_search_directories));
+            self.discover_tests_in_scripts(&mut discovery, &store, &project, prepared)?;
         }
         let mut found = discovery.finish();
         // A test command has had the standard input itself.
@@ -394,10 +426,12 @@ impl TestOptions {
             .iter_mut()
             .for_each(|test| test.program.stdin.clone_from(&stdin));
         found.notices.splice(0..0, notices);
-        found.notices.extend(prepared.config.unused(&found.tests));
-        let names: Vec<_> = places.iter().map(Place::name).collect();
-        let mut suite = self.suite(names.join(" "), store, found, prepared);
-        suite.is_narrowed = places.iter().any(Place::is_narrowed);
+        found
+            .notices
+            .extend(prepared.config.unused_pattern_notices(&found.tests));
+        let names: Vec<_> = places.iter().map(Place::display_name).collect();
+        let mut suite = self.assemble_suite(names.join(" "), store, found, prepared);
+        suite.may_omit_tests = places.iter().any(Place::may_select_subset_of_tests);
         let request = Request {
             store: suite.store.clone(),
             is_default_store: self.runs.store.is_none(),
@@ -414,16 +448,19 @@ impl TestOptions {
         } else {
             &self.sharding
         };
-        let share = match sharding.begin(Work::Tests, || Whole::of_tests(&selected), &request)? {
+        let share = match sharding.begin(Work::Tests, || Whole::from_tests(&selected), &request)? {
             ControlFlow::Continue(share) => share,
             ControlFlow::Break(status) => return Ok(Some(status)),
         };
         if let Some(share) = &share {
             let selected = suite.settings.iter_mut().filter(|settings| settings.is_some());
-            for (_, settings) in selected.enumerate().filter(|(position, _)| !share.part.has(*position)) {
+            for (_, settings) in selected
+                .enumerate()
+                .filter(|(position, _)| !share.part.contains_unit(*position))
+            {
                 *settings = None;
             }
-            (suite.store, suite.is_part) = (share.store.clone(), true);
+            (suite.store, suite.is_shard) = (share.store.clone(), true);
         }
         if self.scan {
             super::scan::add_warnings(&mut suite, options)?;
@@ -440,11 +477,12 @@ impl TestOptions {
             };
         };
         if share.is_none() {
-            super::last_store::remember(&suite.store);
-            cargo_targets::remember_build(places, &suite.store);
+            super::last_store::remember_last_store(&suite.store);
+            cargo_targets::save_cargo_build_arguments(places, &suite.store);
         }
         let mut hunt = Session::start(options).run_tests(suite, &print)?;
-        if self.has_partial_build && !hunt.interrupted && hunt.report.tests.iter().any(recognised::may_lack_target) {
+        if self.has_partial_build && !hunt.interrupted && hunt.report.tests.iter().any(recognised::may_need_full_build)
+        {
             return Ok(None);
         }
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
@@ -456,22 +494,25 @@ impl TestOptions {
         Ok(Some(output::tested(&hunt, &self.output, self.completeness, on_stdout)))
     }
 
-    /// Adds the tests of a place, and returns the place's store. Breaks with the exit status if there is nothing to run.
-    fn discover(
+    /// Adds the tests of a build directory, workspace, executable or command to `discovery`, and returns the default directory for their
+    /// findings. Returns `Break` with the exit status if there is nothing to run.
+    fn discover_tests(
         &self,
         place: &Place,
-        discovery: &mut Discovery,
-        prepared: &Prepared,
+        discovery: &mut TestDiscovery,
+        prepared: &ResolvedSuiteOptions,
     ) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
         let directory = match place {
             Place::Cargo(directory, arguments) => {
-                let is_wanted = |test: &test_case::Test| {
-                    !place.is_narrowed() && self.selects(test) && !settings(test, prepared, self.completeness).skip
+                let is_wanted = |test: &test_case::SuiteTest| {
+                    !place.may_select_subset_of_tests()
+                        && self.passes_name_and_label_filters(test)
+                        && !settings_for_test(test, prepared, self.completeness).skip
                 };
-                return cargo_targets::discover(directory, arguments, discovery, &is_wanted);
+                return cargo_targets::discover_workspace_tests(directory, arguments, discovery, &is_wanted);
             }
             Place::Build(system, directory) => {
-                let added = discovery.add_directory(*system, directory, self.build_config.as_deref());
+                let added = discovery.add_build_directory(*system, directory, self.build_config.as_deref());
                 added.map_err(|error| Refusal::Failed(error.to_string()))?;
                 directory
             }
@@ -480,32 +521,40 @@ impl TestOptions {
                 program.file.parent().unwrap_or(&program.directory)
             }
             Place::Pytest(command) => {
-                pytest::discover(command, discovery)?;
+                pytest::discover_tests(command, discovery)?;
                 &command.directory
             }
             Place::Command(name, shell) => {
-                self.add_command(name, shell, discovery, prepared)?;
+                self.discover_tests_of_command(name, shell, discovery, prepared)?;
                 &shell.directory
             }
         };
         Ok(ControlFlow::Continue(directory.join(store::DIRECTORY)))
     }
 
-    fn selects(&self, test: &test_case::Test) -> bool {
-        (self.filter.is_empty() || self.filter.iter().any(|pattern| test.is_named(pattern)))
-            && (self.label.is_empty() || self.label.iter().any(|pattern| test.is_labelled(pattern)))
-            && !self.exclude_label.iter().any(|pattern| test.is_labelled(pattern))
+    fn passes_name_and_label_filters(&self, test: &test_case::SuiteTest) -> bool {
+        (self.filter.is_empty() || self.filter.iter().any(|pattern| test.has_name_matching(pattern)))
+            && (self.label.is_empty() || self.label.iter().any(|pattern| test.has_label_matching(pattern)))
+            && !self
+                .exclude_label
+                .iter()
+                .any(|pattern| test.has_label_matching(pattern))
     }
 }
 
-/// The command line wins over an override, and an override over the defaults, which `options` already has.
-fn settings(test: &test_case::Test, prepared: &Prepared, completeness: Completeness) -> Settings {
-    let Prepared {
+/// The search settings of one test. The command line wins over an `[[override]]` of the configuration file, and an override over the file's
+/// defaults.
+fn settings_for_test(
+    test: &test_case::SuiteTest,
+    prepared: &ResolvedSuiteOptions,
+    completeness: Completeness,
+) -> TestSettings {
+    let ResolvedSuiteOptions {
         config,
         command_line,
         options,
     } = prepared;
-    let (own, defaults) = (config.overrides_of(test, command_line), &config.defaults);
+    let (own, defaults) = (config.overrides_for_test(test, command_line), &config.defaults);
     let required = command_line.require_exhaustive.or(own.require_exhaustive);
     let asked = Asked {
         effort: command_line.effort.or(own.effort),
@@ -519,11 +568,11 @@ fn settings(test: &test_case::Test, prepared: &Prepared, completeness: Completen
     let usual = if test.program.is_python() {
         DEFAULT_PYTHON_BUDGET
     } else {
-        DEFAULT_BUDGET
+        DEFAULT_TEST_TIME_BUDGET
     };
-    Settings {
-        budget: (!asked.has_price()).then(|| asked.budget(usual)),
-        scenario_budget: asked.budget(DEFAULT_SCENARIO_BUDGET),
+    TestSettings {
+        budget: (!asked.uses_default_work_budget()).then(|| asked.budget(usual)),
+        scenario_budget: asked.budget(DEFAULT_GENERATED_TEST_BUDGET),
         effort: asked.effort(),
         requires_exhaustive: asked.requires_exhaustive,
         limit: own.timeout.or(options.limit),

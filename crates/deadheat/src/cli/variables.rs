@@ -1,4 +1,5 @@
-//! Tells the user which environment variables have their values in a store, and which a stored run now lacks.
+//! Tells the user which environment variables have their values saved in the store of findings, and which variables of a recorded run are
+//! no longer set.
 
 use deadheat_campaign::Store;
 use deadheat_campaign::input::Input;
@@ -7,7 +8,7 @@ use std::path::Path;
 
 /// Prints the names of the environment variables whose values the store keeps, and which anybody who gets the store can therefore read.
 pub fn list_kept(store: &Path) {
-    let names = Store::read(store).and_then(|store| store.kept_variables());
+    let names = Store::read(store).and_then(|store| store.stored_env_variable_names());
     let names = Vec::from_iter(names.unwrap_or_default());
     if !names.is_empty() {
         anstream::eprintln!(

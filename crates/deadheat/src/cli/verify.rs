@@ -4,24 +4,24 @@ mod settings;
 
 use super::arguments::groups::{Completeness, Oracles};
 use super::config::Configured;
-use super::project::Project;
+use super::project::SourceProject;
 use super::refusal::Refusal;
 use super::test::{cargo_targets, command};
 use super::{duration, output, replay};
 use clap::Args;
 use deadheat_campaign::Store;
 use deadheat_campaign::confirm::Program;
-use deadheat_campaign::suite::test_case::Test;
-use deadheat_campaign::verify::{self, Target};
-use settings::Prepared;
+use deadheat_campaign::suite::test_case::SuiteTest;
+use deadheat_campaign::verify::{self, FindingToVerify};
+use settings::ResolvedVerifySettings;
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The end of the help.
-pub const EXAMPLES: &str = "\
+/// The examples and exit statuses printed at the end of `deadheat verify --help`.
+pub const HELP_EXAMPLES: &str = "\
 Examples:
 
   deadheat verify F3                         after `deadheat test` and a fix
@@ -95,58 +95,58 @@ pub struct Verify {
 
 /// `deadheat verify`.
 pub fn verify(arguments: Verify) -> ExitCode {
-    run(&arguments).unwrap_or_else(|refusal| refusal.exit())
+    rebuild_and_verify(&arguments).unwrap_or_else(|refusal| refusal.exit())
 }
 
-fn refusal(error: impl ToString) -> Refusal {
+fn command_failure(error: impl ToString) -> Refusal {
     Refusal::Failed(error.to_string())
 }
 
-fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
+fn rebuild_and_verify(arguments: &Verify) -> Result<ExitCode, Refusal> {
     let program = arguments.program.as_ref().map(|name| Program::find(name, Vec::new()));
-    let program = program.transpose().map_err(refusal)?;
+    let program = program.transpose().map_err(command_failure)?;
     let mut directory = replay::store_directory(arguments.store.as_deref(), program.as_ref());
     if arguments.store.is_none() && !directory.is_dir() {
         directory = replay::store_directory(None, None);
     }
-    let store = Store::read(&directory).map_err(refusal)?;
-    let target = Target::load(&store, &arguments.id).map_err(refusal)?;
-    let target = target.ok_or_else(|| refusal(replay::not_recorded(&store, &arguments.id)))?;
-    let Prepared {
+    let store = Store::read(&directory).map_err(command_failure)?;
+    let target = FindingToVerify::load_from_store(&store, &arguments.id).map_err(command_failure)?;
+    let target = target.ok_or_else(|| command_failure(replay::not_recorded(&store, &arguments.id)))?;
+    let ResolvedVerifySettings {
         options,
         mut settings,
         completeness,
-    } = settings::prepare(arguments, &target, &store, &directory)?;
+    } = settings::resolve_settings(arguments, &target, &store, &directory)?;
     drop(store);
     let mut file = program.map(|program| program.file);
     if file.is_none() && !arguments.no_build {
         // A Python test runs in deadheat's launcher, so only its working directory belongs to the project.
         let old = target.input.program();
-        match Project::of_program(if old.is_python() { &old.directory } else { &old.file }) {
+        match SourceProject::from_built_program(if old.is_python() { &old.directory } else { &old.file }) {
             Some(project) => {
-                if let Some(test_command) = project.rebuild(target.file())? {
-                    let tests = command::tests_of(test_command, &directory, &options)?;
-                    let has_name = |test: &Test| target.test.as_ref().is_some_and(|old| old.name == test.name);
-                    let is_same = |test: &Test| {
+                if let Some(test_command) = project.rebuild(target.executable_path())? {
+                    let tests = command::run_and_list_tests(test_command, &directory, &options)?;
+                    let has_name = |test: &SuiteTest| target.test.as_ref().is_some_and(|old| old.name == test.name);
+                    let is_same = |test: &SuiteTest| {
                         has_name(test) || (&test.program.file, &test.program.args) == (&old.file, &old.args)
                     };
                     settings.is_no_longer_started = !tests.iter().any(is_same);
                 }
             }
-            None => file = cargo_targets::rebuild(&directory, target.file())?,
+            None => file = cargo_targets::rebuild_cargo_test(&directory, target.executable_path())?,
         }
     }
 
-    let result = verify::verify(&target, file.as_deref(), &options, &settings).map_err(refusal)?;
+    let result = verify::verify_fix(&target, file.as_deref(), &options, &settings).map_err(command_failure)?;
     if result.reason.is_some() {
         super::variables::warn_of_missing(&target.input);
     }
     let text = match arguments.format.as_str() {
-        "json" => result.json(),
-        _ => result.text(&output::hint(&directory)),
+        "json" => result.to_json(),
+        _ => result.to_text(&output::hint(&directory)),
     };
     match std::io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(refusal(error)),
-        _ => Ok(result.status(completeness.is_required()).into()),
+        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(command_failure(error)),
+        _ => Ok(result.exit_status(completeness.is_required()).into()),
     }
 }

@@ -1,4 +1,4 @@
-//! The user's cache, which holds the parts that deadheat makes on first use.
+//! The per-user cache directory, which holds files that deadheat builds or unpacks on first use.
 
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -8,7 +8,11 @@ use std::path::{Path, PathBuf};
 pub use deadheat_campaign::confirm::user_cache::directory;
 
 /// The directory of the cache entry of this kind for `key`. If the entry is missing, `make` fills it while other processes wait.
-pub fn entry(kind: &str, key: impl Hash, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<PathBuf> {
+pub fn find_or_create_entry(
+    kind: &str,
+    key: impl Hash,
+    make: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);
     let parent = directory()?.join(kind);

@@ -15,23 +15,24 @@ use super::llvm_parts;
 pub struct Compiler {
     /// The compiler executable to run.
     pub program: PathBuf,
-    /// The front end in use.
+    /// How the compiler instruments code: with deadheat's LLVM pass, or with clang's or gcc's ThreadSanitizer instrumentation.
     pub frontend: Frontend,
     /// The path of the LLVM pass plugin, if the front end is [`Frontend::Pass`].
     pub pass: Option<PathBuf>,
     /// Why the pass is not used although it was wanted.
-    no_pass: Option<String>,
+    no_pass_reason: Option<String>,
 }
 
 impl Compiler {
-    /// The compiler for the front end that the user wants.
+    /// Chooses the compiler for the instrumentation method that the user wants. If deadheat's LLVM pass is wanted but unavailable, falls
+    /// back to clang's or gcc's ThreadSanitizer instrumentation.
     pub fn choose(wanted: Frontend, language: Language) -> Result<Compiler, DriverError> {
         let without_pass = |frontend: Frontend, no_pass| {
             Ok(Compiler {
                 program: frontend.compiler(language)?,
                 frontend,
                 pass: None,
-                no_pass,
+                no_pass_reason: no_pass,
             })
         };
         if wanted != Frontend::Pass {
@@ -47,7 +48,7 @@ impl Compiler {
                 program: clang.path,
                 frontend: wanted,
                 pass: Some(pass),
-                no_pass: None,
+                no_pass_reason: None,
             }),
             Err(why) => without_pass(Frontend::Clang, Some(why.to_string())),
         }
@@ -62,7 +63,7 @@ impl Compiler {
             program,
             frontend: wanted,
             pass: None,
-            no_pass: None,
+            no_pass_reason: None,
         })
     }
 
@@ -78,9 +79,9 @@ impl Compiler {
     pub fn fallback(&self) -> Option<String> {
         Some(format!(
             "{}, so {} instruments the code for ThreadSanitizer's interface. {SANITIZER_LOSSES}. To get the full tool: {}",
-            self.no_pass.as_ref()?,
+            self.no_pass_reason.as_ref()?,
             self.program.display(),
-            super::fallback::command_for_c()?
+            super::fallback::command_to_enable_c_pass()?
         ))
     }
 }

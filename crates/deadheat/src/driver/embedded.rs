@@ -6,16 +6,19 @@ use std::sync::LazyLock;
 
 use super::cache;
 
-/// A tar archive of an installation without the tool; empty if the parts are installed beside the tool.
-static ARCHIVE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/parts.tar"));
+/// A tar archive of all installed files except the `deadheat` executable. It is empty if those files are installed beside the executable
+/// instead of embedded in it.
+static EMBEDDED_INSTALLATION_TAR: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/parts.tar"));
 
-static PREFIX: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
-    let tool = std::env::current_exe().ok().filter(|_| !ARCHIVE.is_empty())?;
+static UNPACKED_INSTALL_PREFIX: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
+    let tool = std::env::current_exe()
+        .ok()
+        .filter(|_| !EMBEDDED_INSTALLATION_TAR.is_empty())?;
     let unpack = |prefix: &Path| {
-        tar::Archive::new(ARCHIVE).unpack(prefix)?;
+        tar::Archive::new(EMBEDDED_INSTALLATION_TAR).unpack(prefix)?;
         symlink(&tool, prefix.join("bin/deadheat"))
     };
-    let unpacked = cache::entry("installation", (env!("DEADHEAT_PARTS_HASH"), &tool), unpack);
+    let unpacked = cache::find_or_create_entry("installation", (env!("DEADHEAT_PARTS_HASH"), &tool), unpack);
     unpacked
         .inspect_err(|error| eprintln!("deadheat: error: cannot unpack the runtime: {error}"))
         .ok()
@@ -23,5 +26,5 @@ static PREFIX: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
 
 /// The prefix of the installation, which is unpacked into the cache on first use.
 pub fn prefix() -> Option<&'static Path> {
-    PREFIX.as_deref()
+    UNPACKED_INSTALL_PREFIX.as_deref()
 }

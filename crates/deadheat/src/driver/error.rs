@@ -14,12 +14,12 @@ pub enum DriverError {
     /// A part of deadheat itself is missing.
     #[error("{name} is not in {directory}: install deadheat (make install), or name its lib/deadheat by DEADHEAT_LIB", directory = directory.display())]
     PartMissing {
-        /// File name of the part.
+        /// The name of the file that is missing from deadheat's installation.
         name: &'static str,
-        /// The directory in which the part was looked for.
+        /// The directory in which the missing file was looked for.
         directory: PathBuf,
     },
-    /// The command line asks for what cannot be combined with deadheat.
+    /// The command line has an option or input that cannot be used with deadheat.
     #[error("{0}")]
     Refused(String),
     /// The compiler could not be started.

@@ -10,7 +10,7 @@ use super::rust::toolchain::{self, Toolchain};
 /// The command that installs a Rust toolchain with which deadheat's LLVM pass works.
 pub const INSTALL_RUST: &str = "rustup default 1.100";
 
-/// The command that installs a clang with a pass on this system.
+/// The shell command that installs, on this system, a version of clang for which deadheat has an LLVM pass.
 pub fn install_clang() -> String {
     let mut search = Command::new("apt-cache");
     let offered = search.args(["pkgnames", "clang-"]).stdin(Stdio::null()).output();
@@ -33,9 +33,9 @@ pub fn install_clang() -> String {
 }
 
 /// The command that the user must run so that C and C++ code is compiled with deadheat's LLVM pass. `None` if it already is.
-pub fn command_for_c() -> Option<String> {
+pub fn command_to_enable_c_pass() -> Option<String> {
     let has_pass = Clang::find().is_ok_and(|clang| llvm_parts::pass(clang.major).is_ok());
-    (!has_pass).then(|| match Clang::with_pass() {
+    (!has_pass).then(|| match Clang::find_with_pass_plugin() {
         Some(_) => "unset DEADHEAT_CLANG".into(),
         None => install_clang(),
     })
@@ -45,7 +45,7 @@ pub fn command_for_c() -> Option<String> {
 pub fn remedy() -> String {
     let rust = toolchain::rustc().and_then(|rustc| Toolchain::of(&rustc));
     let for_rust = rust.is_ok_and(|toolchain| toolchain.plugin().is_err());
-    match (command_for_c(), for_rust) {
+    match (command_to_enable_c_pass(), for_rust) {
         (Some(command), true) => format!("run `{command}` for C and C++ or `{INSTALL_RUST}` for Rust, and build again"),
         (Some(command), false) => format!("run `{command}`, and build again"),
         (None, true) => format!("run `{INSTALL_RUST}` for Rust, and build again without --frontend"),

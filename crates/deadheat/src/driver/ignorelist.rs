@@ -6,22 +6,22 @@ use super::error::DriverError;
 use deadheat_campaign::report::text_file;
 use std::path::Path;
 
-const OPTION: &str = "-fsanitize-ignorelist=";
+const IGNORELIST_OPTION_PREFIX: &str = "-fsanitize-ignorelist=";
 
-fn file_of(option: &str) -> Option<&str> {
+fn ignorelist_path_in_option(option: &str) -> Option<&str> {
     option
-        .strip_prefix(OPTION)
+        .strip_prefix(IGNORELIST_OPTION_PREFIX)
         .or_else(|| option.strip_prefix("-fsanitize-blacklist="))
 }
 
 /// The ignore lists that are in force for this command line.
-pub fn files(line: &CommandLine) -> Vec<&str> {
+pub fn active_ignorelist_paths(line: &CommandLine) -> Vec<&str> {
     let mut files = Vec::new();
     for option in line.options() {
         if matches!(option, "-fno-sanitize-ignorelist" | "-fno-sanitize-blacklist") {
             files.clear();
         }
-        files.extend(file_of(option));
+        files.extend(ignorelist_path_in_option(option));
     }
     files
 }
@@ -29,16 +29,20 @@ pub fn files(line: &CommandLine) -> Vec<&str> {
 /// Replaces each list that has a byte order mark or another encoding than UTF-8 by a converted copy in the cache.
 pub fn convert(line: &mut CommandLine) -> Result<(), DriverError> {
     let refused = |error: String| DriverError::Refused(format!("ignorelist {error}"));
-    for file in files(line).into_iter().map(str::to_owned).collect::<Vec<_>>() {
+    for file in active_ignorelist_paths(line)
+        .into_iter()
+        .map(str::to_owned)
+        .collect::<Vec<_>>()
+    {
         let text = text_file::read(Path::new(&file), text_file::LIST_LIMIT).map_err(|e| refused(e.to_string()))?;
         if std::fs::read_to_string(&file).is_ok_and(|raw| raw.replace("\r\n", "\n") == text) {
             continue;
         }
-        let copy = cache::entry("ignorelists", &text, |entry| std::fs::write(entry.join("list"), &text));
+        let copy = cache::find_or_create_entry("ignorelists", &text, |entry| std::fs::write(entry.join("list"), &text));
         let copy = copy.map_err(|error| refused(format!("{file}: {error}")))?.join("list");
         for argument in &mut line.arguments {
-            if argument.option().and_then(file_of) == Some(&file) {
-                *argument = Argument::Option(format!("{OPTION}{}", copy.display()).into());
+            if argument.option().and_then(ignorelist_path_in_option) == Some(&file) {
+                *argument = Argument::Option(format!("{IGNORELIST_OPTION_PREFIX}{}", copy.display()).into());
             }
         }
         // Editing the original must still rebuild the object.

@@ -10,7 +10,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use deadheat_campaign::confirm::run::mapped;
-use deadheat_campaign::program::footprint::link_digest::{self, LinkDigest, Reach};
+use deadheat_campaign::program::footprint::link_digest::{self, LinkDigest, UntrackedAccess};
 use object::read::archive::ArchiveFile;
 use object::{Object, ObjectKind, ObjectSection, ObjectSymbol};
 
@@ -18,23 +18,24 @@ use super::installation::{self, Parts};
 use super::test_frameworks::Framework;
 
 #[derive(Default)]
-struct Inputs {
+struct LinkInputHasher {
     hasher: blake3::Hasher,
-    reach: Reach,
+    reach: UntrackedAccess,
 }
 
-/// The digest of a link with this command line, which has read these files.
+/// Hashes the options of a linker command line, and the contents of the `files` that the linker has read, except those that deadheat's pass
+/// has already hashed.
 pub fn digest(words: &[OsString], files: &[PathBuf]) -> io::Result<LinkDigest> {
-    let mut inputs = Inputs::default();
-    for option in words.iter().filter_map(|word| without_path(word.as_bytes())) {
-        inputs.add(option);
+    let mut inputs = LinkInputHasher::default();
+    for option in words.iter().filter_map(|word| strip_trailing_path(word.as_bytes())) {
+        inputs.hash_bytes(option);
     }
     let runtime = Parts::under(&installation::directory()).runtime.canonicalize().ok();
     let mut known = HashSet::new();
     for path in files.iter().filter(|path| known.insert(*path)) {
         // These only pass the environment on to child processes, and the runtime records its own use of files.
         let is_trusted = Framework::of_archive(path).is_some() || path.canonicalize().ok() == runtime;
-        inputs.file(path, is_trusted)?;
+        inputs.hash_file_or_archive(path, is_trusted)?;
     }
     Ok(LinkDigest {
         hash: inputs.hasher.finalize().into(),
@@ -43,7 +44,7 @@ pub fn digest(words: &[OsString], files: &[PathBuf]) -> io::Result<LinkDigest> {
 }
 
 /// Strips an existing path from the end of a command-line word. Returns `None` if the word is only a path.
-fn without_path(word: &[u8]) -> Option<&[u8]> {
+fn strip_trailing_path(word: &[u8]) -> Option<&[u8]> {
     let exists = |path: &[u8]| Path::new(OsStr::from_bytes(path)).exists();
     if !word.starts_with(b"-") {
         return (!exists(word)).then_some(word);
@@ -55,62 +56,63 @@ fn without_path(word: &[u8]) -> Option<&[u8]> {
     Some(value.filter(|at| exists(&word[*at..])).map_or(word, |at| &word[..at]))
 }
 
-impl Inputs {
-    fn add(&mut self, bytes: &[u8]) {
+impl LinkInputHasher {
+    fn hash_bytes(&mut self, bytes: &[u8]) {
         self.hasher.update(&bytes.len().to_le_bytes()).update(bytes);
     }
 
-    fn file(&mut self, path: &Path, is_trusted: bool) -> io::Result<()> {
+    fn hash_file_or_archive(&mut self, path: &Path, is_trusted: bool) -> io::Result<()> {
         let data = mapped::map(path)?;
         let Ok(archive) = ArchiveFile::parse(&*data) else {
-            self.object(&data, is_trusted);
+            self.hash_object_file(&data, is_trusted);
             return Ok(());
         };
         for member in archive.members() {
             let member = member.map_err(io::Error::other)?;
             if member.is_thin() {
                 let directory = path.parent().unwrap_or(path);
-                self.file(&directory.join(OsStr::from_bytes(member.name())), is_trusted)?;
+                self.hash_file_or_archive(&directory.join(OsStr::from_bytes(member.name())), is_trusted)?;
             } else {
-                self.object(member.data(&*data).map_err(io::Error::other)?, is_trusted);
+                self.hash_object_file(member.data(&*data).map_err(io::Error::other)?, is_trusted);
             }
         }
         Ok(())
     }
 
-    fn object(&mut self, bytes: &[u8], is_trusted: bool) {
+    fn hash_object_file(&mut self, bytes: &[u8], is_trusted: bool) {
         let Ok(object) = object::File::parse(bytes) else {
             // The symbols of bitcode are not read, so it may do anything.
             if bytes.starts_with(b"BC\xc0\xde") {
-                self.reach = Reach::Unknown;
+                self.reach = UntrackedAccess::Unknown;
             }
-            return self.add(bytes);
+            return self.hash_bytes(bytes);
         };
         // A shared library is hashed when a run has loaded it.
-        if object.kind() == ObjectKind::Dynamic || is_described(&object) || is_metadata(&object) {
+        if object.kind() == ObjectKind::Dynamic || is_fully_hashed_by_llvm_pass(&object) || has_only_metadata(&object) {
             return;
         }
-        self.add(bytes);
+        self.hash_bytes(bytes);
         for symbol in object.symbols().filter(|symbol| !is_trusted && symbol.is_global()) {
             let reach = match symbol.name_bytes().unwrap_or_default() {
-                name if symbol.is_undefined() => Reach::of_import(name),
+                name if symbol.is_undefined() => UntrackedAccess::from_imported_symbol(name),
                 // It gets the environment as an argument.
-                b"main" => Reach::Environment,
-                _ => Reach::Recorded,
+                b"main" => UntrackedAccess::Environment,
+                _ => UntrackedAccess::Recorded,
             };
             self.reach = self.reach.max(reach);
         }
     }
 }
 
-/// Whether the pass has described all contents of an object file. `ld -r` and `objcopy` can add undescribed contents. They are recognised
-/// because, unlike LLVM, they keep section names in a separate table.
-fn is_described(object: &object::File<'_>) -> bool {
-    object.section_by_name(link_digest::GLOBALS).is_some() && object.section_by_name(".shstrtab").is_none()
+/// Whether deadheat's LLVM pass has recorded hashes for all contents of an object file. `ld -r` and `objcopy` can add other contents. Their
+/// output is recognised because, unlike LLVM, they keep section names in a separate table.
+fn is_fully_hashed_by_llvm_pass(object: &object::File<'_>) -> bool {
+    object.section_by_name(link_digest::GLOBAL_HASHES_SECTION).is_some()
+        && object.section_by_name(".shstrtab").is_none()
 }
 
 /// Whether an object adds nothing to the loaded program, like the metadata in a Rust library.
-fn is_metadata(object: &object::File<'_>) -> bool {
+fn has_only_metadata(object: &object::File<'_>) -> bool {
     let is_loaded = |section: object::Section<'_, '_>| match section.flags() {
         object::SectionFlags::Elf { sh_flags, .. } => sh_flags.0 & object::elf::SHF_ALLOC.0 != 0 && section.size() > 0,
         _ => true,
@@ -121,11 +123,11 @@ fn is_metadata(object: &object::File<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::without_path;
+    use super::strip_trailing_path;
 
     #[test]
     fn paths_are_left_out_of_options() {
-        let kept = |word: &'static str| without_path(word.as_bytes()).map(|kept| &word[..kept.len()]);
+        let kept = |word: &'static str| strip_trailing_path(word.as_bytes()).map(|kept| &word[..kept.len()]);
         assert_eq!(kept("/usr"), None);
         assert_eq!(kept("-L/usr"), Some("-L"));
         assert_eq!(kept("--version-script=/usr"), Some("--version-script="));

@@ -13,7 +13,7 @@ pub struct InputSection {
 
 /// The input sections that were not discarded and whose lines contain this text, with their addresses. The map of a large program
 /// has a million lines, so the others are not parsed.
-pub fn find<'a>(map: &'a [u8], text: &'a str) -> impl Iterator<Item = (InputSection, u64)> {
+pub fn find_input_sections<'a>(map: &'a [u8], text: &'a str) -> impl Iterator<Item = (InputSection, u64)> {
     let line_at = |at: usize| {
         let start = memrchr(b'\n', &map[..at]).map_or(0, |end| end + 1);
         let end = memchr(b'\n', &map[at..]).map_or(map.len(), |length| at + length);
@@ -21,7 +21,7 @@ pub fn find<'a>(map: &'a [u8], text: &'a str) -> impl Iterator<Item = (InputSect
     };
     let section_at = move |at: usize| {
         let (start, line) = line_at(at);
-        of_lld(&line).or_else(|| of_bfd(&line_at(start.saturating_sub(1)).1, &line))
+        parse_lld_or_mold_line(&line).or_else(|| parse_bfd_or_gold_line(&line_at(start.saturating_sub(1)).1, &line))
     };
     memmem::find_iter(map, text)
         .filter_map(section_at)
@@ -29,41 +29,41 @@ pub fn find<'a>(map: &'a [u8], text: &'a str) -> impl Iterator<Item = (InputSect
 }
 
 /// Splits off the first word.
-fn word(text: &str) -> Option<(&str, &str)> {
+fn split_first_word(text: &str) -> Option<(&str, &str)> {
     let (word, rest) = text.trim_start().split_once(' ')?;
     Some((word, rest.trim_start()))
 }
 
-fn hexadecimal(word: &str) -> Option<u64> {
+fn parse_hex(word: &str) -> Option<u64> {
     u64::from_str_radix(word.strip_prefix("0x").unwrap_or(word), 16).ok()
 }
 
 /// Parses a section's line in a map of lld, `ADDRESS ADDRESS SIZE ALIGNMENT FILE:(SECTION)`, or of mold, which starts with `0xADDRESS SIZE
 /// ALIGNMENT` and has a decimal size.
-fn of_lld(line: &str) -> Option<(InputSection, u64)> {
+fn parse_lld_or_mold_line(line: &str) -> Option<(InputSection, u64)> {
     let (line, name) = line.strip_suffix(')')?.rsplit_once(":(")?;
-    let (address, rest) = word(line)?;
-    let (second, rest) = word(rest)?;
+    let (address, rest) = split_first_word(line)?;
+    let (second, rest) = split_first_word(rest)?;
     let (size, rest) = match address.starts_with("0x") {
         true => (second.parse().ok()?, rest),
-        false => word(rest).and_then(|(size, rest)| Some((hexadecimal(size)?, rest)))?,
+        false => split_first_word(rest).and_then(|(size, rest)| Some((parse_hex(size)?, rest)))?,
     };
-    let (file, name) = (word(rest)?.1.into(), name.into());
-    Some((InputSection { file, name, size }, hexadecimal(address)?))
+    let (file, name) = (split_first_word(rest)?.1.into(), name.into());
+    Some((InputSection { file, name, size }, parse_hex(address)?))
 }
 
 /// Parses a section's line in a map of bfd or gold: ` SECTION 0xADDRESS 0xSIZE FILE`. A long section name stands alone on the previous
 /// line.
-fn of_bfd(previous: &str, line: &str) -> Option<(InputSection, u64)> {
-    let (name, rest) = match word(line)? {
+fn parse_bfd_or_gold_line(previous: &str, line: &str) -> Option<(InputSection, u64)> {
+    let (name, rest) = match split_first_word(line)? {
         (first, _) if first.starts_with("0x") => (previous.trim(), line),
         named => named,
     };
-    let (address, rest) = word(rest)?;
-    let (size, file) = word(rest)?;
+    let (address, rest) = split_first_word(rest)?;
+    let (size, file) = split_first_word(rest)?;
     let (address, size) = (address.strip_prefix("0x")?, size.strip_prefix("0x")?);
-    let (file, name, size) = (file.into(), name.into(), hexadecimal(size)?);
-    Some((InputSection { file, name, size }, hexadecimal(address)?))
+    let (file, name, size) = (file.into(), name.into(), parse_hex(size)?);
+    Some((InputSection { file, name, size }, parse_hex(address)?))
 }
 
 #[cfg(test)]
@@ -83,7 +83,7 @@ mod tests {
             "            1140             1140       1a    16         my lib.a(flag.o):(.text.publish)",
             "            0x1140         26    16         my lib.a(flag.o):(.text.publish)",
         ] {
-            let found: Vec<_> = find(map.as_bytes(), "lib.a").collect();
+            let found: Vec<_> = find_input_sections(map.as_bytes(), "lib.a").collect();
             assert_eq!(found, [(section.clone(), 0x1140)], "{map}");
         }
     }

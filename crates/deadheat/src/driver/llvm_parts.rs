@@ -1,4 +1,5 @@
-//! The pass, the code generator and the lowering worker for the user's version of LLVM.
+//! Locates the components of deadheat that depend on the user's version of LLVM: the pass plugin, the code generator, and the worker that
+//! lowers bitcode for static analysis.
 //!
 //! The installation has a folder with these three shared objects for each version. The compiler loads the pass. The program `host`
 //! runs the other two, with the LLVM library of the user's clang or rustc.
@@ -25,15 +26,15 @@ pub enum Unavailable {
 
 /// The pass that a clang or a rustc with this version of LLVM can load.
 pub fn pass(major: u32) -> Result<PathBuf, Unavailable> {
-    part(major, "libdeadheat_pass.so")
+    versioned_component_path(major, "libdeadheat_pass.so")
 }
 
-fn part(major: u32, name: &str) -> Result<PathBuf, Unavailable> {
+fn versioned_component_path(major: u32, name: &str) -> Result<PathBuf, Unavailable> {
     let file = installation::directory().join(format!("llvm/{major}/{name}"));
     match SUPPORTED.contains(&major) {
         false => Err(Unavailable::Unsupported(major)),
         // A missing file of the usual version is reported as a broken installation.
-        true if major != clang::USUAL && !file.exists() => Err(Unavailable::NotBuilt(major)),
+        true if major != clang::DEFAULT_LLVM_MAJOR && !file.exists() => Err(Unavailable::NotBuilt(major)),
         true => Ok(file),
     }
 }
@@ -48,7 +49,7 @@ pub struct Llvm {
 }
 
 impl Llvm {
-    /// The library in a toolchain's `directory`, or else the system's.
+    /// Finds the LLVM shared library of this major version in a toolchain's `directory`. Falls back to the system's library.
     pub fn find(major: u32, directory: Option<PathBuf>) -> Llvm {
         let name = format!("libLLVM.so.{major}.1");
         let files = directory
@@ -69,32 +70,35 @@ impl Llvm {
 
     /// The LLVM library of the user's rustc, if these files have Rust code whose bitcode is too new for `clang` to read.
     pub fn of_newer_rustc(files: &[PathBuf], clang: Option<&Clang>) -> Option<Llvm> {
-        files.iter().any(|file| clang::has_rust(file)).then_some(())?;
+        files.iter().any(|file| clang::has_rust_code(file)).then_some(())?;
         let llvm = Toolchain::of(&toolchain::rustc().ok()?).ok()?.llvm_library().ok()?;
         clang.is_none_or(|clang| clang.major < llvm.major).then_some(llvm)
     }
 
     /// The command that compiles bitcode with the pass. It takes clang's options.
     pub fn code_generator(&self) -> Result<Vec<OsString>, Unavailable> {
-        self.command("code_generator.so")
+        self.command_to_run_llvm_component("code_generator.so")
     }
 
-    fn command(&self, name: &str) -> Result<Vec<OsString>, Unavailable> {
+    fn command_to_run_llvm_component(&self, name: &str) -> Result<Vec<OsString>, Unavailable> {
         let host = installation::directory().join("llvm/host");
-        Ok([host, self.library.clone(), part(self.major, name)?]
-            .map(Into::into)
-            .into())
+        Ok(
+            [host, self.library.clone(), versioned_component_path(self.major, name)?]
+                .map(Into::into)
+                .into(),
+        )
     }
 }
 
-/// The command that starts the lowering worker for the bitcode in these files. The error says what the user must install.
+/// The command that starts the worker process that lowers the bitcode in these files to the IR of the static analysis. The error says what
+/// the user must install.
 pub fn worker(files: &[PathBuf]) -> Result<Vec<OsString>, String> {
     let clang = Clang::for_bitcode(files).ok().filter(|clang| pass(clang.major).is_ok());
     // LLVM reads the bitcode of older versions.
-    let clang = clang.or_else(Clang::with_pass);
+    let clang = clang.or_else(Clang::find_with_pass_plugin);
     let of_clang = clang
         .as_ref()
-        .map(|clang| Llvm::find(clang.major, clang.prefix().map(|prefix| prefix.join("lib"))));
+        .map(|clang| Llvm::find(clang.major, clang.install_prefix().map(|prefix| prefix.join("lib"))));
     let llvm = Llvm::of_newer_rustc(files, clang.as_ref()).or(of_clang);
     let missing = || {
         format!(
@@ -103,6 +107,6 @@ pub fn worker(files: &[PathBuf]) -> Result<Vec<OsString>, String> {
         )
     };
     llvm.ok_or_else(missing)?
-        .command("lowering.so")
+        .command_to_run_llvm_component("lowering.so")
         .map_err(|why| why.to_string())
 }

@@ -14,34 +14,35 @@ use object::{Object, ReadCache};
 use super::command_line::{CommandLine, Content};
 use super::link_record::{InputKind, LinkRecord};
 
-const OPTIONS: [&str; 2] = ["-ffile-prefix-map=", "-fdebug-prefix-map="];
+const PREFIX_MAP_OPTIONS: [&str; 2] = ["-ffile-prefix-map=", "-fdebug-prefix-map="];
 /// The limit, in bytes, on the variable that gives the pass the mapped names. The kernel refuses an environment variable of 128 KiB or
 /// more.
-const LONGEST_VARIABLE: usize = 100_000;
+const MAX_ENV_VARIABLE_BYTES: usize = 100_000;
 
-/// The value of a mapping option that makes reports name the original sources, for a compiler in a private build.
+/// The `OLD=NEW` value for `-ffile-prefix-map` that makes reports name the original sources when the compiler runs in a private build
+/// (deadheat's copy of the project). `None` outside such a build.
 pub fn of_private_build() -> Option<String> {
-    let root = std::env::var(super::private_build::step::ROOT_VARIABLE).ok()?;
+    let root = std::env::var(super::private_build::step::COPY_ROOT_ENV_VAR).ok()?;
     // The option has no way to escape its separator.
     (!root.contains('=')).then(|| format!("{root}/=/"))
 }
 
-/// The old and the new prefix of a mapping option.
-fn mapping(option: &str) -> Option<(&str, &str)> {
-    OPTIONS
+/// Splits a `-ffile-prefix-map=OLD=NEW` or `-fdebug-prefix-map=OLD=NEW` option into its old and new prefix.
+fn parse_prefix_map_option(option: &str) -> Option<(&str, &str)> {
+    PREFIX_MAP_OPTIONS
         .iter()
         .find_map(|name| option.strip_prefix(name)?.split_once('='))
 }
 
 /// The environment variable that gives the pass each source's mapped name; none if the command maps nothing.
 pub fn for_pass(line: &CommandLine) -> Option<(&'static str, OsString)> {
-    let mappings: Vec<_> = line.options().filter_map(mapping).collect();
+    let mappings: Vec<_> = line.options().filter_map(parse_prefix_map_option).collect();
     let mut names = String::new();
     let sources = line.inputs.iter().filter(|input| input.content == Content::Source);
     for name in sources.filter_map(|input| input.path.to_str()) {
         let mapped = |(old, new): &(&str, &str)| Some(format!("{new}{}", name.strip_prefix(old)?));
         if let Some(mapped) = mappings.iter().rev().find_map(mapped)
-            && names.len() < LONGEST_VARIABLE
+            && names.len() < MAX_ENV_VARIABLE_BYTES
         {
             names += &format!("{name}\t{mapped}\n");
         }
@@ -49,30 +50,43 @@ pub fn for_pass(line: &CommandLine) -> Option<(&'static str, OsString)> {
     (!mappings.is_empty()).then(|| (MAPPED_NAMES_VARIABLE, names.into()))
 }
 
-/// Removes the checkout's path from a link record, if the link or its first instrumented object uses a prefix map.
+/// Removes the checkout's path from a link record (the stored arguments and inputs of a link), if the link or its first instrumented object
+/// uses a prefix map.
 pub fn make_relative(record: &mut LinkRecord) {
-    let (options, arguments): (Vec<_>, Vec<_>) = record.arguments.iter().cloned().partition(|a| mapping(a).is_some());
+    let (options, arguments): (Vec<_>, Vec<_>) = record
+        .arguments
+        .iter()
+        .cloned()
+        .partition(|a| parse_prefix_map_option(a).is_some());
     let mut objects = record
         .inputs
         .iter()
         .filter(|i| i.kind == InputKind::Object && i.watched > 0);
-    if options.is_empty() && !objects.next().is_some_and(|object| is_marked(&object.path)) {
+    if options.is_empty()
+        && !objects
+            .next()
+            .is_some_and(|object| was_compiled_with_prefix_map(&object.path))
+    {
         return;
     }
     let directory = PathBuf::from(&record.directory);
     let mut roots = vec![(record.directory.clone(), ".".to_owned())];
-    for (old, new) in options.iter().rev().filter_map(|option| mapping(option)) {
+    for (old, new) in options
+        .iter()
+        .rev()
+        .filter_map(|option| parse_prefix_map_option(option))
+    {
         let old = old.trim_end_matches('/');
         // A path that leads up from the working directory still works when the symbolic build is linked.
         let new = match directory.starts_with(old) {
-            true => relative(&directory, Path::new(old)),
+            true => relative_path_between(&directory, Path::new(old)),
             false => new.to_owned(),
         };
         roots.push((old.to_owned(), new));
     }
     roots.retain(|(old, _)| old.len() > 1 && old.starts_with('/'));
     let replace = |word: &str| {
-        let replaced = roots.iter().find_map(|(old, new)| with_root(word, old, new));
+        let replaced = roots.iter().find_map(|(old, new)| replace_path_prefix(word, old, new));
         replaced.unwrap_or_else(|| word.to_owned())
     };
 
@@ -89,11 +103,12 @@ pub fn make_relative(record: &mut LinkRecord) {
     }
     let output = directory.join(&record.output);
     let beside = output.parent().and_then(|parent| parent.canonicalize().ok());
-    record.directory = relative(beside.as_ref().unwrap_or(&directory), &directory);
+    record.directory = relative_path_between(beside.as_ref().unwrap_or(&directory), &directory);
     record.output = replace(&record.output);
 }
 
-/// The name of a file that the linker read, without its directory if the record holds no absolute paths.
+/// Strips the directory from the absolute name of a file that the linker read, if the link record (the stored description of the link)
+/// holds only relative paths.
 pub fn as_recorded(name: String, record: &LinkRecord) -> String {
     match name.rsplit_once('/') {
         Some((_, file)) if name.starts_with('/') && Path::new(&record.directory).is_relative() => file.to_owned(),
@@ -101,14 +116,15 @@ pub fn as_recorded(name: String, record: &LinkRecord) -> String {
     }
 }
 
-/// Replaces a directory in a word, where the word has it as a whole path or as the start of one.
-fn with_root(word: &str, old: &str, new: &str) -> Option<String> {
+/// Replaces the directory `old` by `new` in a command-line argument. Returns `None` unless `old` is a whole path in that argument or the
+/// start of one.
+fn replace_path_prefix(word: &str, old: &str, new: &str) -> Option<String> {
     let (before, after) = word.split_once(old)?;
     let is_whole = !before.contains('/') && (after.is_empty() || after.starts_with(['/', '=', ',', '"']));
     is_whole.then(|| format!("{before}{new}{after}"))
 }
 
-fn is_marked(object: &str) -> bool {
+fn was_compiled_with_prefix_map(object: &str) -> bool {
     File::open(object).is_ok_and(|file| {
         let data = ReadCache::new(file);
         object::File::parse(&data).is_ok_and(|object| object.section_by_name(MAPPED_SECTION).is_some())
@@ -116,7 +132,7 @@ fn is_marked(object: &str) -> bool {
 }
 
 /// The relative path from one absolute directory to another.
-fn relative(from: &Path, to: &Path) -> String {
+fn relative_path_between(from: &Path, to: &Path) -> String {
     let shared = from
         .components()
         .zip(to.components())
@@ -135,9 +151,12 @@ mod tests {
 
     #[test]
     fn only_whole_directories_are_replaced() {
-        assert_eq!(with_root("-L/a/b/lib", "/a/b", "..").unwrap(), "-L../lib");
-        assert_eq!(with_root("/a/bc/x.o", "/a/b", ".."), None);
-        assert_eq!(with_root("/opt/a/b/x.o", "/a/b", ".."), None);
-        assert_eq!(relative(Path::new("/a/b/bin"), Path::new("/a/c")), "../../c");
+        assert_eq!(replace_path_prefix("-L/a/b/lib", "/a/b", "..").unwrap(), "-L../lib");
+        assert_eq!(replace_path_prefix("/a/bc/x.o", "/a/b", ".."), None);
+        assert_eq!(replace_path_prefix("/opt/a/b/x.o", "/a/b", ".."), None);
+        assert_eq!(
+            relative_path_between(Path::new("/a/b/bin"), Path::new("/a/c")),
+            "../../c"
+        );
     }
 }

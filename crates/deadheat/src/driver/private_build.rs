@@ -1,19 +1,22 @@
 //! Keeps the writes of any build away from the user's files.
 //!
-//! The build works in a copy of the project, which lies in the user's cache at the project's own path below a new root
-//! (`listing`, `copy`). The copy is outside the project, because a build or an editor that searches the tree would find every
-//! source twice. While the build runs, the originals are read-only, so a write by an absolute path fails (`step`).
+//! The build works in a copy of the project, which lies in the user's cache at the project's own path below a new root (`listing`, `copy`).
+//! The copy is outside the project, because a build or an editor that searches the tree would find every source twice. While the build
+//! runs, the originals are read-only, so a write by an absolute path fails (`step`).
+//!
+//! A copy is used instead of an overlay file system, because a copy needs no namespace, and its programs can still be run later, in a
+//! replay. Read-only mounts or Landlock only stop the writes that escape the copy.
 
 mod copy;
 mod listing;
 pub mod step;
 
-pub use copy::Change;
+pub use copy::ProjectCopyChange;
 
 use super::{cache, installation};
-use deadheat_campaign::confirm::user_cache::{BUILD_ROOT as ROOT, BUILDS};
+use deadheat_campaign::confirm::user_cache::{PRIVATE_BUILD_ROOT as ROOT, PRIVATE_BUILDS_DIRECTORY};
 use deadheat_campaign::program::hash::Fnv;
-use listing::Listing;
+use listing::ProjectCopyListing;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io;
@@ -21,14 +24,15 @@ use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The directory in a project that has the settings of its build, and a link to that build.
-pub const PROJECT_BUILD: &str = ".deadheat-build";
+/// The name of the directory that deadheat creates in a project. It holds the settings of deadheat's build of the project, and a link to
+/// that build.
+pub const PROJECT_BUILD_DIR_NAME: &str = ".deadheat-build";
 /// The name of the link from a private build's directory to deadheat's directory in the project. The build is removed once the link's
 /// target is gone.
-const OWNER: &str = "owner";
+const OWNING_PROJECT_SYMLINK_NAME: &str = "owner";
 
-/// The file in the directory of a build that has [`PrivateBuild::scripts_hash`].
-const SCRIPTS: &str = "scripts-hash";
+/// The name of the file, in a build's cache directory, that stores the value of [`PrivateBuild::build_scripts_hash`].
+const SCRIPTS_HASH_FILE_NAME: &str = "scripts-hash";
 
 /// The requirements of a kind of build on its private copy of the project and on its compilers.
 #[derive(Clone, Debug, Default)]
@@ -51,25 +55,30 @@ pub struct PrivateBuild {
     directory: PathBuf,
     project: PathBuf,
     /// deadheat's directory in the project, which stays writable.
-    own: PathBuf,
+    deadheat_directory: PathBuf,
 }
 
 /// The user's original file for a path in a private build's copy. `None` if the path is not part of a private build.
-pub fn original(copy: &Path) -> Option<PathBuf> {
-    let is_root =
-        |path: &&Path| path.ends_with(ROOT) && path.ancestors().nth(2).is_some_and(|all| all.ends_with(BUILDS));
+pub fn original_path_of_copy(copy: &Path) -> Option<PathBuf> {
+    let is_root = |path: &&Path| {
+        path.ends_with(ROOT)
+            && path
+                .ancestors()
+                .nth(2)
+                .is_some_and(|all| all.ends_with(PRIVATE_BUILDS_DIRECTORY))
+    };
     Some(Path::new("/").join(copy.strip_prefix(copy.ancestors().find(is_root)?).ok()?))
 }
 
-fn below(root: &Path, original: &Path) -> PathBuf {
+fn path_under_root(root: &Path, original: &Path) -> PathBuf {
     root.join(original.strip_prefix("/").unwrap_or(original))
 }
 
 impl PrivateBuild {
-    /// Opens and locks the private build of a project, which belongs to deadheat's directory `own`. Other processes wait while the returned
-    /// lock file is open.
+    /// Opens and locks the private build of a project. `own` is deadheat's directory in that project; the build is removed once that is
+    /// deleted. Other processes wait while the returned lock file is open.
     pub fn claim(project: &Path, own: &Path) -> io::Result<(PrivateBuild, File)> {
-        let builds = cache::directory()?.join(BUILDS);
+        let builds = cache::directory()?.join(PRIVATE_BUILDS_DIRECTORY);
         let unusable = |error| io::Error::other(format!("{}: {error}; set DEADHEAT_CACHE", builds.display()));
         fs::create_dir_all(&builds).map_err(unusable)?;
         fs::create_dir_all(own)?;
@@ -84,91 +93,102 @@ impl PrivateBuild {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
         let lock = File::create(directory.join("lock"))?;
         lock.lock()?;
-        if !directory.join(OWNER).is_symlink() {
-            symlink(&own, directory.join(OWNER))?;
+        if !directory.join(OWNING_PROJECT_SYMLINK_NAME).is_symlink() {
+            symlink(&own, directory.join(OWNING_PROJECT_SYMLINK_NAME))?;
         }
-        remove_orphans(&builds);
+        remove_orphaned_builds(&builds);
         Ok((
             PrivateBuild {
                 directory,
                 project,
-                own,
+                deadheat_directory: own,
             },
             lock,
         ))
     }
 
-    /// The directory that stands for the root of the file system.
-    pub fn root(&self) -> PathBuf {
+    /// The directory in the cache that stands for `/`: each file is copied to its original absolute path below it.
+    pub fn copy_root(&self) -> PathBuf {
         self.directory.join(ROOT)
     }
 
     /// The path in this build of the copy of `original`, which must be canonical.
     pub fn copy_of(&self, original: &Path) -> PathBuf {
-        below(&self.root(), original)
+        path_under_root(&self.copy_root(), original)
     }
 
     /// A path beside the copy for other files that the build makes. Such files are kept when the copy is made again.
-    pub fn beside(&self, name: &str) -> PathBuf {
+    pub fn path_beside_copy(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 
     /// Makes the next update copy the project from scratch.
-    pub fn invalidate(&self) -> io::Result<()> {
-        copy::invalidate(&self.directory)
+    pub fn invalidate_copy(&self) -> io::Result<()> {
+        copy::delete_copy_manifest(&self.directory)
     }
 
     /// Brings the private copy of the project up to date, and returns what kind of change that was.
-    pub fn update(&self, needs: &Needs) -> io::Result<Change> {
-        let mut writable = step::tool_directories(&self.project);
-        writable.extend([self.directory.clone(), self.own.clone()]);
-        let omitted = Vec::from_iter(needs.ordinary_build.iter().chain([&self.directory, &self.own]).cloned());
-        let listing = Listing::of(&self.project, needs.is_incremental, &omitted, &writable)?;
-        let settings = step::Settings {
-            read_only: listing.protected(&self.project),
+    pub fn update(&self, needs: &Needs) -> io::Result<ProjectCopyChange> {
+        let mut writable = step::tool_cache_directories(&self.project);
+        writable.extend([self.directory.clone(), self.deadheat_directory.clone()]);
+        let omitted = Vec::from_iter(
+            needs
+                .ordinary_build
+                .iter()
+                .chain([&self.directory, &self.deadheat_directory])
+                .cloned(),
+        );
+        let listing = ProjectCopyListing::scan_project(&self.project, needs.is_incremental, &omitted, &writable)?;
+        let settings = step::BuildStepSettings {
+            read_only: listing.read_only_paths(&self.project),
             writable,
             replaces_compilers: needs.replaces_compilers,
             keeps_assertions: needs.keeps_assertions,
         };
-        settings.save(&self.directory)?;
-        fs::write(self.directory.join(SCRIPTS), listing.scripts_hash())?;
-        copy::update(&self.directory, &self.root(), &listing, needs.is_incremental)
+        settings.save_to_directory(&self.directory)?;
+        fs::write(
+            self.directory.join(SCRIPTS_HASH_FILE_NAME),
+            listing.build_scripts_hash(),
+        )?;
+        copy::sync_project_copy(&self.directory, &self.copy_root(), &listing, needs.is_incremental)
     }
 
     /// A hash of the project's files that are neither compiled nor binaries, such as makefiles and scripts, as of the last update.
-    pub fn scripts_hash(&self) -> io::Result<String> {
-        fs::read_to_string(self.directory.join(SCRIPTS))
+    pub fn build_scripts_hash(&self) -> io::Result<String> {
+        fs::read_to_string(self.directory.join(SCRIPTS_HASH_FILE_NAME))
     }
 
     /// Accepts the changes that the build has made to copied files, so that the next update keeps them.
     pub fn settle(&self) -> io::Result<()> {
-        copy::settle(&self.directory, &self.root())
+        copy::record_build_outputs(&self.directory, &self.copy_root())
     }
 
-    /// The prefix that makes a command run as a step of this private build.
-    pub fn launcher(&self) -> Vec<OsString> {
+    /// The leading arguments that make a command run as a step of this private build, with the user's original files read-only.
+    pub fn build_step_command_prefix(&self) -> Vec<OsString> {
         let tool = installation::bin().join("deadheat");
         vec![tool.into(), step::COMMAND.into(), self.directory.clone().into()]
     }
 
-    /// A command that runs `program` as a step of this private build.
+    /// A command that runs `program` as a step of this private build, with the user's original files read-only.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
-        let launcher = self.launcher();
+        let launcher = self.build_step_command_prefix();
         let mut command = Command::new(&launcher[0]);
         command.args(&launcher[1..]).arg(program);
         command
     }
 }
 
-/// Removes the builds whose directories in their projects have been deleted. One that cannot be removed only takes up space.
-fn remove_orphans(builds: &Path) {
+/// Removes the cached private builds whose deadheat directory in the project has been deleted. Errors are ignored, since a leftover build
+/// only takes up space.
+fn remove_orphaned_builds(builds: &Path) {
     for build in fs::read_dir(builds)
         .into_iter()
         .flatten()
         .flatten()
         .map(|entry| entry.path())
     {
-        let is_orphan = build.join(OWNER).is_symlink() && matches!(build.join(OWNER).try_exists(), Ok(false));
+        let is_orphan = build.join(OWNING_PROJECT_SYMLINK_NAME).is_symlink()
+            && matches!(build.join(OWNING_PROJECT_SYMLINK_NAME).try_exists(), Ok(false));
         let lock = is_orphan.then(|| File::open(build.join("lock")).ok()).flatten();
         if let Some(_lock) = lock.filter(|lock| lock.try_lock().is_ok()) {
             let _ = fs::remove_dir_all(build);

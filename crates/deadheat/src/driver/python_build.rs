@@ -9,7 +9,7 @@ use std::path::Path;
 
 /// Whether the command is pip or another tool that builds Python packages.
 pub(super) fn is_packager(command: &[OsString]) -> bool {
-    const TOOLS: [&str; 9] = [
+    const PYTHON_PACKAGING_TOOLS: [&str; 9] = [
         "pip",
         "python",
         "uv",
@@ -21,11 +21,13 @@ pub(super) fn is_packager(command: &[OsString]) -> bool {
         "pyproject-build",
     ];
     let name = command.first().and_then(|word| Path::new(word).file_name()?.to_str());
-    name.is_some_and(|name| TOOLS.contains(&name.split(|c: char| c.is_ascii_digit()).next().unwrap_or(name)))
+    name.is_some_and(|name| {
+        PYTHON_PACKAGING_TOOLS.contains(&name.split(|c: char| c.is_ascii_digit()).next().unwrap_or(name))
+    })
 }
 
 /// Whether a library is one of the procedural macros that cargo builds for its own use. Their file names end in a hash.
-fn is_macro(name: &str) -> bool {
+fn is_proc_macro_library(name: &str) -> bool {
     let hash = name.trim_end_matches(".so").rsplit('-').next().unwrap_or_default();
     hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
@@ -39,7 +41,7 @@ pub(super) fn summary(entries: &[Entry]) -> Option<Vec<String>> {
     let libraries = BTreeSet::from_iter(
         linked
             .filter_map(|path| path.rsplit('/').next())
-            .filter(|name| name.ends_with(".so") && !is_macro(name)),
+            .filter(|name| name.ends_with(".so") && !is_proc_macro_library(name)),
     );
     let names = Vec::from_iter(libraries).join(", ");
     (!names.is_empty()).then(|| {

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::path::Path;
 
 /// For each known test framework, the prefix of its archive's file name and the mangled namespace of its code.
-const FRAMEWORKS: [(&str, &str); 5] = [
+const ARCHIVE_PREFIXES_AND_NAMESPACES: [(&str, &str); 5] = [
     ("libgtest", "7testing"),
     ("libgmock", "7testing"),
     ("libCatch2", "5Catch"),
@@ -17,9 +17,9 @@ const FRAMEWORKS: [(&str, &str); 5] = [
     ("libboost_test_exec_monitor", "5boost"),
 ];
 /// The suffixes that may follow a framework's prefix in an archive's name. A further `d` marks a debug build.
-const ENDINGS: [&str; 5] = ["", "_main", "Main", "WithMain", "-mt"];
+const ARCHIVE_NAME_SUFFIXES: [&str; 5] = ["", "_main", "Main", "WithMain", "-mt"];
 
-/// A test framework.
+/// A known prebuilt C++ test framework (GoogleTest, Catch2 or Boost.Test), identified by the mangled namespace of its symbols.
 #[derive(Clone, Copy)]
 pub struct Framework {
     namespace: &'static str,
@@ -31,9 +31,9 @@ impl Framework {
         let stem = path.file_name()?.to_str()?.strip_suffix(".a")?;
         let is_named = |(start, _): &&(&str, &str)| {
             let ending = stem.strip_prefix(start);
-            ending.is_some_and(|ending| ENDINGS.contains(&ending.strip_suffix('d').unwrap_or(ending)))
+            ending.is_some_and(|ending| ARCHIVE_NAME_SUFFIXES.contains(&ending.strip_suffix('d').unwrap_or(ending)))
         };
-        FRAMEWORKS
+        ARCHIVE_PREFIXES_AND_NAMESPACES
             .iter()
             .find(is_named)
             .map(|(_, namespace)| Framework { namespace })
@@ -49,7 +49,7 @@ impl Framework {
     /// `is_shared` says that the section is a template instance which the program may use too. An instance of `std::shared_ptr` skips its
     /// locked instruction for the last owner, so a shared section with such an instruction counts as a whole.
     pub fn unseen_ranges(self, code: &[u8], is_shared: bool) -> Vec<Range<usize>> {
-        let barriers: Vec<Range<usize>> = hidden_barriers::offsets(code).map(|at| at..at + 1).collect();
+        let barriers: Vec<Range<usize>> = hidden_barriers::barrier_offsets(code).map(|at| at..at + 1).collect();
         match is_shared && !barriers.is_empty() {
             true => std::iter::once(0..code.len()).collect(),
             false => barriers,

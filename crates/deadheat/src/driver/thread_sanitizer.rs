@@ -10,10 +10,10 @@ use std::ffi::OsString;
 
 /// Whether the command line asks for ThreadSanitizer, by its option or its library.
 pub fn is_asked_for(line: &CommandLine) -> bool {
-    sanitizers::has_thread(line) || line.arguments.iter().any(is_library)
+    sanitizers::has_thread(line) || line.arguments.iter().any(is_libtsan_argument)
 }
 
-fn is_library(argument: &Argument) -> bool {
+fn is_libtsan_argument(argument: &Argument) -> bool {
     argument.option() == Some("-ltsan") || argument.option() == Some("-l") && argument.value() == Some("tsan".as_ref())
 }
 
@@ -34,7 +34,7 @@ pub fn remove(line: &mut CommandLine) -> Vec<String> {
             *argument = Argument::Option(format!("-fsanitize={}", others.join(",")).into());
             return has_others;
         }
-        let is_ours = is_library(argument)
+        let is_ours = is_libtsan_argument(argument)
             || matches!(option, "-static-libtsan" | "-shared-libtsan")
             || option.starts_with("-fsanitize-thread-")
             || option.starts_with("-fno-sanitize-thread-");
@@ -59,7 +59,7 @@ pub fn compiler_options(line: &CommandLine, instruments: bool) -> Vec<OsString> 
         proper.extend(["-fsanitize=thread".into(), "-D__SANITIZE_THREAD__=1".into()]);
     }
     if instruments {
-        let files = ignorelist::files(line);
+        let files = ignorelist::active_ignorelist_paths(line);
         proper.extend(files.iter().map(|file| format!("-fsanitize-ignorelist={file}")));
         if line.frontend == Frontend::Pass {
             // IR was not marked by this command's front end.

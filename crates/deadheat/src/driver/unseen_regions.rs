@@ -25,7 +25,7 @@ impl<'a> Code<'a> {
         self.0.iter().map(extent).eq(other.0.iter().map(extent))
     }
 
-    fn bytes(&self, range: Range<u64>) -> Option<&'a [u8]> {
+    fn bytes_at_addresses(&self, range: Range<u64>) -> Option<&'a [u8]> {
         let within = |(address, bytes): &(u64, &'a [u8])| {
             bytes.get(range.start.checked_sub(*address)? as usize..range.end.checked_sub(*address)? as usize)
         };
@@ -36,11 +36,12 @@ impl<'a> Code<'a> {
 /// One region for each input file with uninstrumented code in the output, or `None` if the link map does not say where that code is.
 pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Region>> {
     // A map in an unknown format must not be taken for one in which all the code was discarded.
-    link_map::find(map, ".text").find(|(section, _)| section.name.starts_with(".text"))?;
+    link_map::find_input_sections(map, ".text").find(|(section, _)| section.name.starts_with(".text"))?;
     let names = unseen.iter().filter_map(|object| object.file.rsplit('/').next());
     let mut sections: HashMap<InputSection, Vec<u64>> = HashMap::new();
     for name in names.collect::<BTreeSet<_>>() {
-        link_map::find(map, name).for_each(|(section, address)| sections.entry(section).or_default().push(address));
+        link_map::find_input_sections(map, name)
+            .for_each(|(section, address)| sections.entry(section).or_default().push(address));
     }
     // Linkers differ in how they write a directory, and a thin archive's member.
     let key = |section: &InputSection| {
@@ -66,7 +67,7 @@ pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Regi
                 found.retain(|(file, _)| *file == section.file);
             }
             // An archive's member that nothing uses is in no map, but may have the name of another file.
-            found.retain(|(file, _)| is_same_container(file, &section.file));
+            found.retain(|(file, _)| has_matching_archive(file, &section.file));
             for address in found.into_iter().flat_map(|(_, addresses)| addresses) {
                 let placed = ranges.iter().map(|r| address + r.start as u64..address + r.end as u64);
                 by_file.entry(&object.file).or_default().extend(placed);
@@ -74,10 +75,12 @@ pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Regi
         }
     }
     let region = |(name, ranges): (&str, Vec<Range<u64>>)| {
-        let is_code = ranges.iter().all(|range| code.bytes(range.clone()).is_some());
+        let is_code = ranges
+            .iter()
+            .all(|range| code.bytes_at_addresses(range.clone()).is_some());
         is_code.then(|| Region {
             name: name.into(),
-            ranges: joined(ranges, code),
+            ranges: merge_adjacent_ranges(ranges, code),
         })
     };
     let regions = by_file.into_iter().filter(|(_, ranges)| !ranges.is_empty());
@@ -85,7 +88,7 @@ pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Regi
 }
 
 /// Whether a file in the link map can be the wanted file. An archive member only matches a member of an archive with the same name.
-fn is_same_container(in_map: &str, wanted: &str) -> bool {
+fn has_matching_archive(in_map: &str, wanted: &str) -> bool {
     let archive = |file: &str| {
         let archive = file.strip_suffix(')')?.rsplit_once('(')?.0;
         archive.rsplit('/').next().map(str::to_owned)
@@ -94,10 +97,13 @@ fn is_same_container(in_map: &str, wanted: &str) -> bool {
 }
 
 /// Sorts ranges, and joins those that overlap or have only padding between them.
-fn joined(mut ranges: Vec<Range<u64>>, code: &Code<'_>) -> Vec<Range<u64>> {
+fn merge_adjacent_ranges(mut ranges: Vec<Range<u64>>, code: &Code<'_>) -> Vec<Range<u64>> {
     ranges.sort_unstable_by_key(|range| range.start);
     ranges.dedup_by(|next, last| {
-        let is_joined = next.start <= last.end || code.bytes(last.end..next.start).is_some_and(unseen_code::is_padding);
+        let is_joined = next.start <= last.end
+            || code
+                .bytes_at_addresses(last.end..next.start)
+                .is_some_and(unseen_code::is_padding);
         if is_joined {
             last.end = last.end.max(next.end);
         }

@@ -131,9 +131,14 @@ fn what_only_a_rare_schedule_runs_is_covered_and_a_fresh_build_changes_nothing()
         run.stdout.text().contains("rare")
     };
     assert!((0..100).any(is_rare) && !(0..100).all(is_rare));
-    let searched = project.footprints.of(&search).unwrap();
-    let footprint = project.footprints.merged(&first.footprint, &searched, program).unwrap();
-    assert!(footprint.covers(&first.footprint) && !first.footprint.covers(&footprint));
+    let searched = project.footprints.footprint_of_runs(&search).unwrap();
+    let footprint = project
+        .footprints
+        .merge_if_unchanged(&first.footprint, &searched, program)
+        .unwrap();
+    assert!(
+        footprint.includes_dependencies_of(&first.footprint) && !first.footprint.includes_dependencies_of(&footprint)
+    );
     let all = Test {
         program: with_variable(program, "GITHUB_RUN_ID", "2"),
         footprint: serde_json::from_value(serde_json::to_value(footprint).unwrap()).unwrap(),
@@ -142,13 +147,25 @@ fn what_only_a_rare_schedule_runs_is_covered_and_a_fresh_build_changes_nothing()
     project.shell("rm code *.o *.so; touch *");
     build(&project);
     assert!(project.keeps(&all));
-    assert!(all.footprint.covers(&project.test("code threads").footprint));
+    assert!(
+        all.footprint
+            .includes_dependencies_of(&project.test("code threads").footprint)
+    );
 
     project.edit("code.c", "puts(\"rare\")", "sink = 1");
     project.shell(&format!("{COMPILE} code.c; {LINK}"));
     assert!(project.keeps(&first) && !project.keeps(&all));
-    assert_eq!(project.footprints.merged(&first.footprint, &searched, program), None);
-    assert_eq!(project.footprints.of(&search), None, "its runs were of the old file");
+    assert_eq!(
+        project
+            .footprints
+            .merge_if_unchanged(&first.footprint, &searched, program),
+        None
+    );
+    assert_eq!(
+        project.footprints.footprint_of_runs(&search),
+        None,
+        "its runs were of the old file"
+    );
 }
 
 #[test]

@@ -76,5 +76,5 @@ fn the_input_and_the_variables_that_are_read_are_covered_and_not_stored() {
     };
     let stage = Stage::new(test.program, options).unwrap();
     stage.executor().run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap();
-    assert_eq!(project.footprints.of(&stage), None);
+    assert_eq!(project.footprints.footprint_of_runs(&stage), None);
 }

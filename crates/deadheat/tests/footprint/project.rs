@@ -2,19 +2,19 @@
 
 use crate::programs::{Place, dist, text};
 use deadheat_campaign::confirm::{End, Program, Stage, StageOptions};
-use deadheat_campaign::program::footprint::{Footprint, Footprints};
+use deadheat_campaign::program::footprint::{DependencyFootprint, FootprintCalculator};
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use std::process::Command;
 
 pub struct Project {
     pub place: Place,
-    pub footprints: Footprints,
+    pub footprints: FootprintCalculator,
 }
 
 /// A program, and the footprint that its runs had.
 pub struct Test {
     pub program: Program,
-    pub footprint: Footprint,
+    pub footprint: DependencyFootprint,
 }
 
 impl Project {
@@ -23,7 +23,7 @@ impl Project {
         for (name, text) in files {
             place.write(name, text);
         }
-        let footprints = Footprints::default();
+        let footprints = FootprintCalculator::default();
         Project { place, footprints }
     }
 
@@ -59,12 +59,12 @@ impl Project {
     }
 
     /// The footprint of one detection run.
-    pub fn first_run(&self, program: &Program) -> Option<Footprint> {
+    pub fn first_run(&self, program: &Program) -> Option<DependencyFootprint> {
         let stage = stage(program);
         let plan = Plan::new(Mode::Granules { per_signature: 0 }, Policy::Fifo);
         let run = stage.executor().run(&plan).unwrap();
         assert_eq!(run.end, End::Exit(0), "{:?}: {}", program.args, run.stderr.text());
-        self.footprints.of(&stage)
+        self.footprints.footprint_of_runs(&stage)
     }
 
     pub fn test(&self, command: &str) -> Test {

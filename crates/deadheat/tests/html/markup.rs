@@ -109,7 +109,7 @@ fn an_interrupted_hunt_does_not_look_like_a_pass() {
     };
     assert!(report.stats.complete.get());
     assert!(page(&report).contains("<span class=\"pill passing\">"));
-    report.stats.leave(Remaining::Interrupted);
+    report.stats.mark_incomplete(Remaining::Interrupted);
     let page = page(&report);
     assert!(!page.contains("pill passing") && page.contains("<span class=\"pill incomplete\">"));
 }

@@ -58,7 +58,7 @@ fn suite() -> Report {
             .push(test(&finding.tests[0], "threads", TestStatus::Findings));
         suite.findings.push(finding);
     }
-    suite.link_tests();
+    suite.assign_findings_to_tests();
     suite
 }
 

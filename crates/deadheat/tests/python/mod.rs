@@ -113,7 +113,7 @@ fn a_look_up_in_os_environ_asks_by_name_and_a_copy_does_not() {
     let mut hunt = place.tool(&["hunt", "--store", "store", "--runs", "40", "--", DEBIAN, "count.py"]);
     hunt.envs([("N", "2"), ("WORD", "banana"), ("UNREAD", "made-up-value-4711")]);
     let printed = crate::programs::text(&hunt.output().unwrap());
-    let kept = deadheat_campaign::Store::read(&place.join("store")).and_then(|store| store.kept_variables());
+    let kept = deadheat_campaign::Store::read(&place.join("store")).and_then(|store| store.stored_env_variable_names());
     let is_kept = ["N", "WORD", "UNREAD"].map(|name| kept.as_ref().expect(&printed).contains(name));
     assert_eq!(is_kept, [true, true, false], "{printed}");
     let (status, printed) = place.run(&["replay", "--store", "store", "F1"]);

@@ -45,7 +45,7 @@ fn every_help_text_is_as_recorded() {
 fn the_overview_has_every_command_and_each_short_help_fits_one_screen() {
     let place = Place::new("short-help");
     let mut commands = commands(&place);
-    let page = deadheat::cli::manual::options_page();
+    let page = deadheat::cli::manual::render_options_markdown();
     let mut all = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("## ")));
     all.sort_unstable();
     commands.sort();
@@ -66,7 +66,10 @@ fn the_overview_has_every_command_and_each_short_help_fits_one_screen() {
 
 #[test]
 fn the_options_page_is_current() {
-    assert_snapshot("../../../../docs/options.md", &deadheat::cli::manual::options_page());
+    assert_snapshot(
+        "../../../../docs/options.md",
+        &deadheat::cli::manual::render_options_markdown(),
+    );
 }
 
 #[test]

@@ -35,7 +35,7 @@ impl Event {
 /// The events in the order of execution.
 pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) -> Vec<Event> {
     let mut engine = HappensBefore::new(Keep::Full);
-    engine.keep_histories();
+    engine.enable_store_histories();
     let mut left: Vec<&[Instruction]> = program.iter().map(Vec::as_slice).collect();
     let (mut memory, mut events) = ([0; 2], Vec::new());
     let closes_windows = rng.random_range(0..3) == 0;
@@ -51,7 +51,7 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
         };
         // In a long run, a window of the total order can end anywhere.
         if closes_windows && rng.random_range(0..6) == 0 {
-            engine.order_in_time();
+            engine.order_past_sc_before_future();
         }
         let (id, mut value) = (ThreadId(thread as u32), memory[location as usize]);
         let event = AtomicEvent {
@@ -66,16 +66,16 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
             before: Some(value),
         };
         if action == AtomicAction::Load {
-            let age = rng.random_range(0..=allowed(engine.missable(id, &event)));
+            let age = rng.random_range(0..=allowed(engine.count_missable_stores(id, &event)));
             if age > 0 {
-                value = engine.miss(&event, age).unwrap().value;
+                value = engine.make_next_load_stale(&event, age).unwrap().value;
             }
         }
         let overtaken = matches!(action, AtomicAction::Store | AtomicAction::Update)
-            .then(|| rng.random_range(0..=allowed(engine.overtakable(id, &event))))
-            .filter(|age| engine.overtake(&event, *age).is_some());
+            .then(|| rng.random_range(0..=allowed(engine.count_overtakable_stores(id, &event))))
+            .filter(|age| engine.make_next_store_overtake(&event, *age).is_some());
         if let Some(age) = overtaken {
-            value = engine.older(event.address, age).unwrap().value;
+            value = engine.stale_value_at_age(event.address, age).unwrap().value;
         }
         match action {
             AtomicAction::Fence => engine.fence(id, order),
@@ -93,7 +93,7 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
         events.push(event);
         let writes = &mut modification_orders[location as usize];
         if let Some(age) = overtaken {
-            engine.overtaken_with(address, age, events.len() as u64);
+            engine.set_overtaking_store_value(address, age, events.len() as u64);
             writes.insert(writes.len() - age, events.len() - 1);
         } else if event.writes() {
             memory[location as usize] = events.len() as u64;

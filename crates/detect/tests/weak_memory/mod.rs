@@ -110,7 +110,7 @@ fn two_plus_two_writes_end_with_both_first_stores_only_where_allowed() {
 }
 
 fn orders_of(action: AtomicAction) -> [MemoryOrder; 4] {
-    let synchronising = action.synchronising_order();
+    let synchronising = action.strongest_non_seq_cst_order();
     match action {
         Fence => [Acquire, Release, AcquireRelease, SequentiallyConsistent],
         _ => [Relaxed, Relaxed, synchronising, SequentiallyConsistent],

@@ -84,12 +84,12 @@ impl<'a> Machine<'a> {
         }
     }
 
-    pub fn run(program: &'a Program, script: &Script) -> Machine<'a> {
+    pub fn run(program: &'a Program, script: &DporRunScript) -> Machine<'a> {
         let (mut machine, mut running) = (Machine::new(program), 0);
         for step in &script.steps {
             running = step.thread.index();
             if machine.next(running).is_none() || machine.is_blocked(running) {
-                machine.log.cut = Some(Cut::Diverged);
+                machine.log.cut = Some(LogTruncationReason::Diverged);
                 return machine;
             }
             machine.step(running, step.choice);
@@ -104,8 +104,11 @@ impl<'a> Machine<'a> {
         }
         for thread in 0..machine.threads.len() {
             if let Some(Sync(location, primitive)) = machine.next(thread) {
-                let access = machine.access(location, Operation::Primitive(primitive), SC, u32::MAX, |_| None);
-                machine.log.blocked.push(machine.event(thread, Action::Access(access)));
+                let access = machine.access(location, SyncAccessKind::Primitive(primitive), SC, u32::MAX, |_| None);
+                machine
+                    .log
+                    .blocked
+                    .push(machine.event(thread, LoggedEventAction::Access(access)));
             }
         }
         machine
@@ -127,7 +130,9 @@ impl<'a> Machine<'a> {
 
     pub fn is_blocked(&self, thread: usize) -> bool {
         match self.next(thread) {
-            Some(Sync(location, primitive)) => primitive.effect(self.newest(location)) == Effect::Blocks,
+            Some(Sync(location, primitive)) => {
+                primitive.effect_in_state(self.newest(location)) == SyncPrimitiveEffect::Blocks
+            }
             Some(Join(other)) => self.next(other as usize).is_some(),
             _ => false,
         }
@@ -146,16 +151,16 @@ impl<'a> Machine<'a> {
             .collect()
     }
 
-    fn event(&self, thread: usize, action: Action) -> Event {
-        Event {
+    fn event(&self, thread: usize, action: LoggedEventAction) -> DporLogEvent {
+        DporLogEvent {
             thread: ThreadId(thread as u32),
             // A fence with a key is one that an update implies.
-            key: if matches!(action, Action::Fence(_)) {
+            key: if matches!(action, LoggedEventAction::Fence(_)) {
                 0
             } else {
                 self.threads[thread].at as u32
             },
-            timing: Timing::Scheduled,
+            timing: EventExecutionTiming::Scheduled,
             action,
         }
     }
@@ -170,11 +175,11 @@ impl<'a> Machine<'a> {
     fn access(
         &mut self,
         location: u32,
-        operation: Operation,
+        operation: SyncAccessKind,
         order: MemoryOrder,
         rank: u32,
         write: impl FnOnce(u64) -> Option<u64>,
-    ) -> Access {
+    ) -> LoggedSyncAccess {
         let writes = &mut self.writes[location as usize];
         let at = writes.partition_point(|write| write.0 < rank || rank == u32::MAX);
         let source = at.checked_sub(1).map(|at| writes[at]);
@@ -183,11 +188,11 @@ impl<'a> Machine<'a> {
         if let Some(value) = written {
             writes.insert(at, (rank, self.log.events.len() as u32, value));
         }
-        Access {
+        LoggedSyncAccess {
             location: self.number(location),
             operation,
             orders: [order; 2],
-            is_strict: matches!(operation, Operation::Primitive(_)),
+            is_strict: matches!(operation, SyncAccessKind::Primitive(_)),
             source: source.map(|write| write.1),
             found,
             written,
@@ -198,48 +203,54 @@ impl<'a> Machine<'a> {
     pub fn step(&mut self, thread: usize, rank: u32) {
         let (instruction, own) = (self.next(thread).unwrap(), self.threads[thread].clone());
         let mut access = |location, operation, order, write: &dyn Fn(u64) -> Option<u64>| {
-            Action::Access(self.access(location, operation, order, rank, write))
+            LoggedEventAction::Access(self.access(location, operation, order, rank, write))
         };
         let mut action = match instruction {
-            Load(location, order) => access(location, Operation::Load, order, &|_| None),
-            Await(location, _) => access(location, Operation::Load, SC, &|_| None),
-            Store(location, value, order) => access(location, Operation::Store, order, &|_| Some(value)),
-            StoreNext(location) => access(location, Operation::Store, SC, &|_| Some(own.register + 1)),
-            Add(location, order) => access(location, Operation::Update, order, &|found| Some(found + 1)),
-            Exchange(location, old, new) => access(location, Operation::Exchange, SC, &|found| {
+            Load(location, order) => access(location, SyncAccessKind::Load, order, &|_| None),
+            Await(location, _) => access(location, SyncAccessKind::Load, SC, &|_| None),
+            Store(location, value, order) => access(location, SyncAccessKind::Store, order, &|_| Some(value)),
+            StoreNext(location) => access(location, SyncAccessKind::Store, SC, &|_| Some(own.register + 1)),
+            Add(location, order) => access(location, SyncAccessKind::Update, order, &|found| Some(found + 1)),
+            Exchange(location, old, new) => access(location, SyncAccessKind::Exchange, SC, &|found| {
                 (found == old).then_some(new)
             }),
-            Sync(location, primitive) => access(
-                location,
-                Operation::Primitive(primitive),
-                SC,
-                &|state| match primitive.effect(state) {
-                    Effect::Writes(value) => Some(value),
-                    _ => None,
-                },
-            ),
-            Fence(order) => Action::Fence(order),
+            Sync(location, primitive) => {
+                access(
+                    location,
+                    SyncAccessKind::Primitive(primitive),
+                    SC,
+                    &|state| match primitive.effect_in_state(state) {
+                        SyncPrimitiveEffect::Writes(value) => Some(value),
+                        _ => None,
+                    },
+                )
+            }
+            Fence(order) => LoggedEventAction::Fence(order),
             Drop(location) => {
                 self.references[location as usize] -= 1;
                 let is_last = self.references[location as usize] == 0;
                 self.threads[thread].register = is_last.into();
-                Action::Count(
+                LoggedEventAction::Count(
                     self.number(location),
-                    if is_last { CountChange::Last } else { CountChange::Down },
+                    if is_last {
+                        RefCountChange::Last
+                    } else {
+                        RefCountChange::Down
+                    },
                 )
             }
             Create(child) => {
                 self.threads[child as usize].is_created = true;
-                Action::Create(ThreadId(child))
+                LoggedEventAction::Create(ThreadId(child))
             }
-            Join(other) => Action::After(vec![self.threads[other as usize].last]),
-            Exit | SkipIf(..) => Action::Local,
+            Join(other) => LoggedEventAction::After(vec![self.threads[other as usize].last]),
+            Exit | SkipIf(..) => LoggedEventAction::Local,
         };
-        if let Action::Access(access) = &mut action
-            && access.operation != Operation::Store
+        if let LoggedEventAction::Access(access) = &mut action
+            && access.operation != SyncAccessKind::Store
         {
             self.threads[thread].register = access.found;
-            access.repeat = own.awaited.map(|_| Repeat {
+            access.repeat = own.awaited.map(|_| RepeatedLoopRead {
                 previous: own.last,
                 remaining: 0,
                 is_wait: true,
@@ -259,15 +270,15 @@ impl<'a> Machine<'a> {
     /// What tells this execution from others: each event with its source, and the modification orders. Failed rounds of loops are left out.
     pub fn signature(&self) -> Vec<Vec<(usize, usize)>> {
         let name = |event: u32| self.executed[event as usize];
-        let is_failed_round = |at: u32, access: &Access| matches!(self.program.threads[name(at).0][name(at).1], Await(_, value) if value != access.found);
+        let is_failed_round = |at: u32, access: &LoggedSyncAccess| matches!(self.program.threads[name(at).0][name(at).1], Await(_, value) if value != access.found);
         let events = (0..)
             .zip(&self.log.events)
             .filter_map(|(at, event)| match &event.action {
-                Action::Access(access) if is_failed_round(at, access) => None,
-                Action::Access(access) if access.operation != Operation::Store => {
+                LoggedEventAction::Access(access) if is_failed_round(at, access) => None,
+                LoggedEventAction::Access(access) if access.operation != SyncAccessKind::Store => {
                     Some([at].into_iter().chain(access.source).map(name).collect())
                 }
-                Action::Count(_, CountChange::Last) => Some(vec![name(at); 2]),
+                LoggedEventAction::Count(_, RefCountChange::Last) => Some(vec![name(at); 2]),
                 _ => Some(vec![name(at)]),
             });
         let mut signature: Vec<Vec<_>> = events.collect();

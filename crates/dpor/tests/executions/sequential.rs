@@ -3,10 +3,10 @@
 use crate::machine::Instruction::{self, *};
 use crate::machine::{Machine, Program};
 use crate::{Signature, batch, explore, explorer};
-use deadheat_dpor::{Bounds, Explorer, Shard};
+use deadheat_dpor::{DporExplorer, EnumerationBounds, Shard};
 use deadheat_model::MemoryOrder::SequentiallyConsistent as SC;
-use deadheat_model::execution::EXCLUSIVE;
 use deadheat_model::execution::Primitive::*;
+use deadheat_model::execution::WRITE_LOCKED_STATE;
 use deadheat_model::weak::MemoryModel::Sc;
 use deadheat_schedule::Rng;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -68,7 +68,7 @@ fn synchronisation(rng: &mut Rng) -> Vec<Instruction> {
         2 => section(&[Sync(lock, ReadLock)], Decrement),
         3 => vec![
             Sync(lock, TryLock),
-            SkipIf(EXCLUSIVE, 3),
+            SkipIf(WRITE_LOCKED_STATE, 3),
             SkipIf(1, 2),
             SkipIf(2, 1),
             Sync(lock, Unlock),
@@ -192,10 +192,10 @@ fn the_counts_are_the_optimal_ones_of_abdulla_et_al() {
 
 #[test]
 fn shards_divide_the_executions() {
-    let (program, bounds) = (last_zero(10), Bounds { model: Sc, spurious: 0 });
+    let (program, bounds) = (last_zero(10), EnumerationBounds { model: Sc, spurious: 0 });
     let (mut found, mut executions) = (BTreeSet::new(), 0);
     for index in 0..3 {
-        let explorer = Explorer::new(bounds, 1, Some(Shard { index, count: 3 }));
+        let explorer = DporExplorer::new(bounds, 1, Some(Shard { index, count: 3 }));
         let progress = explore(explorer, &program, |machine| _ = found.insert(machine.signature()));
         assert!(progress.runs < 2000, "{progress:?}");
         executions += progress.executions;
@@ -214,7 +214,7 @@ fn a_search_continues_from_its_stored_state_and_estimates_its_size() {
         "{:?}",
         explorer.progress()
     );
-    assert!(!explorer.jobs().is_empty(), "these jobs get no result");
+    assert!(!explorer.next_job_batch().is_empty(), "these jobs get no result");
     let restored = postcard::from_bytes(&postcard::to_vec(&explorer).unwrap()).unwrap();
     assert_eq!(explore(restored, &program, |_| {}).executions, 1024);
 }

@@ -5,7 +5,7 @@ use crate::machine::{Machine, Program};
 use crate::{axioms, explore, explorer};
 use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Keep};
 use deadheat_model::MemoryOrder::{self, *};
-use deadheat_model::execution::Action;
+use deadheat_model::execution::LoggedEventAction;
 use deadheat_model::weak::{AtomicAction, MemoryModel};
 use deadheat_schedule::Rng;
 use std::collections::{BTreeSet, HashSet};
@@ -47,7 +47,7 @@ fn events(program: &Program, machine: &Machine<'_>) -> Vec<Event> {
     let event = |&at: &usize| {
         let (action, location, order) = of(at).unwrap();
         let source = match &machine.log.events[at].action {
-            Action::Access(access) if action != AtomicAction::Store => access.source,
+            LoggedEventAction::Access(access) if action != AtomicAction::Store => access.source,
             _ => None,
         };
         let rank = machine.writes[location as usize]
@@ -97,7 +97,7 @@ fn allowed(program: &Program, holds: fn(&[Event]) -> bool) -> BTreeSet<crate::Si
 /// Whether the store histories let a run make these events in this order.
 fn histories_allow(events: &[Event]) -> bool {
     let mut engine = HappensBefore::new(Keep::Full);
-    engine.keep_histories();
+    engine.enable_store_histories();
     events.iter().enumerate().all(|(at, event)| {
         let thread = deadheat_model::ThreadId(event.thread as u32);
         let rank = if event.reads() {
@@ -123,8 +123,14 @@ fn histories_allow(events: &[Event]) -> bool {
         };
         let is_allowed = age == 0
             || match kind {
-                AtomicKind::Load => age <= engine.missable(thread, &access).c11 && engine.miss(&access, age).is_some(),
-                _ => age <= engine.overtakable(thread, &access).c11 && engine.overtake(&access, age).is_some(),
+                AtomicKind::Load => {
+                    age <= engine.count_missable_stores(thread, &access).c11
+                        && engine.make_next_load_stale(&access, age).is_some()
+                }
+                _ => {
+                    age <= engine.count_overtakable_stores(thread, &access).c11
+                        && engine.make_next_store_overtake(&access, age).is_some()
+                }
             };
         engine.atomic(thread, access);
         is_allowed

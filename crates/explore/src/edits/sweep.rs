@@ -3,68 +3,77 @@
 //! An option wants a word as its value if the program refuses it both alone and with a number. Unknown options are refused
 //! too, but they are the majority, and all take nearly the same branches.
 
-use super::{Bytes, Dictionary, NUMBER, assigned, option};
+use super::{
+    InputByteString, PLACEHOLDER_OPTION_VALUE, ProgramWordDictionary, with_option_dashes, with_placeholder_value,
+};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
 /// Generates command lines that try each word of the program as an option, and then as an option's value. It learns from their runs, so it
 /// may yield more after it has returned `None`.
-pub struct Sweep {
-    given: Vec<Bytes>,
-    words: Rc<[Bytes]>,
+pub struct OptionTrialGenerator {
+    base_arguments: Vec<InputByteString>,
+    words: Rc<[InputByteString]>,
     /// The number of command lines generated so far that add a word as an option. All words are tried in one form before the next form.
-    swept: usize,
-    due: VecDeque<Vec<Bytes>>,
+    option_trials_made: usize,
+    pending_command_lines: VecDeque<Vec<InputByteString>>,
     /// Each word as an option with a numeric value, such as `--word=1`.
-    numbered: BTreeSet<Bytes>,
+    options_with_number: BTreeSet<InputByteString>,
     /// The options that the program rejected with a numeric value, written without the value, each with the branch edges of that run.
-    refused: BTreeMap<Bytes, Vec<u32>>,
+    rejected_options: BTreeMap<InputByteString, Vec<u32>>,
     /// The options that need no value, or have been tried with every word as their value.
-    settled: BTreeSet<Bytes>,
+    resolved_options: BTreeSet<InputByteString>,
     /// The last check found no option that needs a word as its value, and no option has been rejected since.
     is_idle: bool,
 }
 
-impl Sweep {
-    /// A sweep that adds one argument at a time to the command line `given`.
-    pub fn new(given: Vec<Bytes>, dictionary: &Dictionary) -> Sweep {
+impl OptionTrialGenerator {
+    /// Creates a generator of command lines that each add one argument, made from a dictionary word, to the command line `given`.
+    pub fn new(given: Vec<InputByteString>, dictionary: &ProgramWordDictionary) -> OptionTrialGenerator {
         let words = dictionary.0.first().cloned().unwrap_or_default();
-        Sweep {
-            given,
-            numbered: words.iter().map(|word| assigned(&option(word))).collect(),
+        OptionTrialGenerator {
+            base_arguments: given,
+            options_with_number: words
+                .iter()
+                .map(|word| with_placeholder_value(&with_option_dashes(word)))
+                .collect(),
             words,
-            swept: 0,
-            due: VecDeque::new(),
-            refused: BTreeMap::new(),
-            settled: BTreeSet::new(),
+            option_trials_made: 0,
+            pending_command_lines: VecDeque::new(),
+            rejected_options: BTreeMap::new(),
+            resolved_options: BTreeSet::new(),
             is_idle: false,
         }
     }
 
-    /// Learns from a run with any command line. `hits` says for each branch edge whether the run took it.
-    pub fn observe(&mut self, arguments: &[Bytes], succeeded: bool, hits: &[u8]) {
-        let given = &self.given[..];
+    /// Records whether the program accepted the argument that a run added to the base command line. Other command lines are ignored. `hits`
+    /// says for each branch edge whether the run took it.
+    pub fn record_run_result(&mut self, arguments: &[InputByteString], succeeded: bool, hits: &[u8]) {
+        let given = &self.base_arguments[..];
         let Some([added]) = arguments.strip_prefix(given).or(arguments.strip_suffix(given)) else {
             return;
         };
         if succeeded {
-            self.settled.insert([added, &b"="[..]].concat());
-        } else if let Some(option) = added.strip_suffix(NUMBER).filter(|_| self.numbered.contains(added)) {
+            self.resolved_options.insert([added, &b"="[..]].concat());
+        } else if let Some(option) = added
+            .strip_suffix(PLACEHOLDER_OPTION_VALUE)
+            .filter(|_| self.options_with_number.contains(added))
+        {
             let edges = (0..).zip(hits).filter(|(_, hits)| **hits != 0).map(|(edge, _)| edge);
-            self.refused.insert(option.to_vec(), edges.collect());
+            self.rejected_options.insert(option.to_vec(), edges.collect());
             self.is_idle = false;
         }
     }
 
     /// An option that probably needs a word as its value: the rejected option whose run has the most unusual branch edges, if those are
     /// more than twice the median. An edge is unusual if fewer than half of the rejected runs take it.
-    fn wants_word(&self) -> Option<Bytes> {
+    fn find_option_taking_a_word(&self) -> Option<InputByteString> {
         let mut takers: BTreeMap<u32, usize> = BTreeMap::new();
-        for edge in self.refused.values().flatten() {
+        for edge in self.rejected_options.values().flatten() {
             *takers.entry(*edge).or_default() += 1;
         }
-        let is_unusual = |edge: &&u32| takers[*edge] * 2 < self.refused.len();
-        let options = self.refused.iter();
+        let is_unusual = |edge: &&u32| takers[*edge] * 2 < self.rejected_options.len();
+        let options = self.rejected_options.iter();
         let mut options: Vec<_> = options
             .map(|(option, edges)| (edges.iter().filter(is_unusual).count(), option))
             .collect();
@@ -72,38 +81,43 @@ impl Sweep {
         let median = options.get(options.len() / 2)?.0;
         let open = options
             .iter()
-            .rfind(|(unusual, option)| *unusual > 2 * median && !self.settled.contains(*option));
+            .rfind(|(unusual, option)| *unusual > 2 * median && !self.resolved_options.contains(*option));
         open.map(|(_, option)| (*option).clone())
     }
 
-    fn with(&self, last: Bytes) -> Vec<Bytes> {
-        [&self.given[..], &[last]].concat()
+    fn command_line_with_appended(&self, last: InputByteString) -> Vec<InputByteString> {
+        [&self.base_arguments[..], &[last]].concat()
     }
 }
 
-impl Iterator for Sweep {
-    type Item = Vec<Bytes>;
+impl Iterator for OptionTrialGenerator {
+    type Item = Vec<InputByteString>;
 
-    fn next(&mut self) -> Option<Vec<Bytes>> {
-        if self.swept < 3 * self.words.len() {
-            let (form, word) = (self.swept / self.words.len(), self.swept % self.words.len());
-            let option = option(&self.words[word]);
-            self.swept += 1;
+    fn next(&mut self) -> Option<Vec<InputByteString>> {
+        if self.option_trials_made < 3 * self.words.len() {
+            let (form, word) = (
+                self.option_trials_made / self.words.len(),
+                self.option_trials_made % self.words.len(),
+            );
+            let option = with_option_dashes(&self.words[word]);
+            self.option_trials_made += 1;
             return Some(match form {
-                0 => [&[option], &self.given[..]].concat(),
-                1 => self.with(assigned(&option)),
-                _ => self.with(option),
+                0 => [&[option], &self.base_arguments[..]].concat(),
+                1 => self.command_line_with_appended(with_placeholder_value(&option)),
+                _ => self.command_line_with_appended(option),
             });
         }
-        if self.due.is_empty() && !self.is_idle {
-            let option = self.wants_word();
+        if self.pending_command_lines.is_empty() && !self.is_idle {
+            let option = self.find_option_taking_a_word();
             self.is_idle = option.is_none();
             let option = option?;
             let values = self.words.iter().filter(|word| word[0] != b'-');
-            self.due = values.map(|value| self.with([&option[..], value].concat())).collect();
-            self.settled.insert(option);
+            self.pending_command_lines = values
+                .map(|value| self.command_line_with_appended([&option[..], value].concat()))
+                .collect();
+            self.resolved_options.insert(option);
         }
-        self.due.pop_front()
+        self.pending_command_lines.pop_front()
     }
 }
 
@@ -111,22 +125,22 @@ impl Iterator for Sweep {
 mod tests {
     use super::*;
 
-    fn words(text: &str) -> Vec<Bytes> {
+    fn words(text: &str) -> Vec<InputByteString> {
         text.split(' ').map(|word| word.as_bytes().to_vec()).collect()
     }
 
     #[test]
     fn each_own_word_is_added_as_an_option() {
-        let dictionary = Dictionary::new(&words("fast --keep"), &words("help"));
-        let edits: Vec<_> = Sweep::new(words("in"), &dictionary).collect();
+        let dictionary = ProgramWordDictionary::new(&words("fast --keep"), &words("help"));
+        let edits: Vec<_> = OptionTrialGenerator::new(words("in"), &dictionary).collect();
         let wanted = "--keep in,--fast in,in --keep=1,in --fast=1,in --keep,in --fast";
         assert_eq!(edits, wanted.split(',').map(words).collect::<Vec<_>>());
     }
 
     #[test]
     fn only_an_option_that_wants_a_word_gets_each_word() {
-        let dictionary = Dictionary::new(&words("eager jobs keep lazy mode none zero"), &[]);
-        let mut sweep = Sweep::new(words("in"), &dictionary);
+        let dictionary = ProgramWordDictionary::new(&words("eager jobs keep lazy mode none zero"), &[]);
+        let mut sweep = OptionTrialGenerator::new(words("in"), &dictionary);
         let mut made = Vec::new();
         while let Some(arguments) = sweep.next() {
             let last = String::from_utf8(arguments[1].clone()).unwrap();
@@ -136,7 +150,7 @@ mod tests {
             let succeeded = ["--keep", "--jobs=1", "--mode=eager"].contains(&&*last);
             let mut hits = [0; 4];
             hits[known.unwrap_or(3)] = 1;
-            sweep.observe(&arguments, succeeded, &hits);
+            sweep.record_run_result(&arguments, succeeded, &hits);
             made.push(last);
         }
         let values = ["eager", "jobs", "keep", "lazy", "mode", "none", "zero"];

@@ -1,4 +1,4 @@
-//! Why paths were not pruned.
+//! Counts the reasons why concolic exploration could not prune a path, that is, skip its branch flips as redundant with an earlier path.
 
 /// The reason why a path could not be pruned by merging it into another. Later variants mean that the attempt came closer to a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,11 +10,11 @@ use crate::novelty::Side;
 use crate::path::Path;
 
 /// The maximum number of lengthened inputs that are requested for one branch edge and one number of digits.
-const MAX_ATTEMPTS: u8 = 3;
+const MAX_LENGTHENINGS_PER_EDGE: u8 = 3;
 /// The maximum number of digits to which a number grows: for a branch edge in the program's own code, and for one in a library.
-const MAX_DIGITS: [u32; 2] = [19, 6];
+const MAX_DIGITS_OWN_AND_LIBRARY: [u32; 2] = [19, 6];
 /// The maximum number of input numbers in one branch condition that are lengthened.
-const MAX_NUMBERS: usize = 2;
+const MAX_NUMBERS_PER_CONDITION: usize = 2;
 
 /// A number in the input of a run that should get one more digit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,8 +26,8 @@ pub struct ShortNumber {
 }
 
 impl Search {
-    /// The numbers that should get another digit, each once.
-    pub fn take_short_numbers(&mut self) -> Vec<ShortNumber> {
+    /// Removes and returns the pending requests to add a digit to a number in the input. Each number appears once.
+    pub fn take_numbers_to_lengthen(&mut self) -> Vec<ShortNumber> {
         std::mem::take(&mut self.short_numbers)
     }
 
@@ -39,19 +39,25 @@ impl Search {
             return;
         }
         let in_library = !self.own.has(constraint) && !constraint.kind.is_about_addresses();
-        for span in self.store.symbols(constraint.about).iter().rev().take(MAX_NUMBERS) {
+        for span in self
+            .store
+            .symbols(constraint.about)
+            .iter()
+            .rev()
+            .take(MAX_NUMBERS_PER_CONDITION)
+        {
             let symbol = |offset| Symbol {
                 source: span.source,
                 offset,
             };
             let is_digit = |offset: &u32| path.values.get(&symbol(*offset)).is_some_and(u8::is_ascii_digit);
             let digits = (0..=span.last).rev().take_while(is_digit).count() as u32;
-            if !(1..MAX_DIGITS[usize::from(in_library)]).contains(&digits) {
+            if !(1..MAX_DIGITS_OWN_AND_LIBRARY[usize::from(in_library)]).contains(&digits) {
                 continue;
             }
             let attempts = self.lengthened.entry((side, digits)).or_default();
             let start = symbol(span.last + 1 - digits);
-            if *attempts < MAX_ATTEMPTS {
+            if *attempts < MAX_LENGTHENINGS_PER_EDGE {
                 *attempts += 1;
                 if !self.short_numbers.contains(&ShortNumber { parent, start }) {
                     self.short_numbers.push(ShortNumber { parent, start });

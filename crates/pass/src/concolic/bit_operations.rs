@@ -14,14 +14,14 @@ pub fn expand(ir: &Ir, function: Value) {
             continue;
         };
         ir.position(call, call);
-        if let Some(value) = expansion(ir, call, family) {
+        if let Some(value) = build_intrinsic_expansion(ir, call, family) {
             llvm!(LLVMReplaceAllUsesWith(call, value));
             llvm!(LLVMInstructionEraseFromParent(call));
         }
     }
 }
 
-fn expansion(ir: &Ir, call: Value, family: &str) -> Option<Value> {
+fn build_intrinsic_expansion(ir: &Ir, call: Value, family: &str) -> Option<Value> {
     let (builder, name, ty) = (ir.builder, c"".as_ptr(), ir::type_of(call));
     let operands = || (ir::operand(call, 0), ir::operand(call, 1));
     let number = |n: u64| llvm!(LLVMConstInt(ty, n, 0));

@@ -13,7 +13,7 @@ use llvm_sys::core::*;
 
 /// C functions that interpret no input for the program: they print, allocate, wait, open by name, or only write to their
 /// pointer arguments. A family ends in `*`.
-const SINKS: &str = "printf vprintf fprintf vfprintf dprintf __printf_chk __fprintf_chk __vfprintf_chk puts fputs* putc* fputc* \
+const C_OPAQUE_INPUT_SINKS: &str = "printf vprintf fprintf vfprintf dprintf __printf_chk __fprintf_chk __vfprintf_chk puts fputs* putc* fputc* \
     fwrite* fflush* perror err errx warn warnx error syslog __assert* argp_error argp_failure argp_usage argp_state_help \
     write writev pwrite* send* read readv pread* recv* __read_chk getrandom accept* poll ppoll select epoll_* pipe* \
     malloc calloc free aligned_alloc posix_memalign mmap* munmap mprotect madvise exit _exit _Exit abort \
@@ -23,19 +23,20 @@ const SINKS: &str = "printf vprintf fprintf vfprintf dprintf __printf_chk __fpri
     srand srandom rand_r getrlimit* getrusage *setjmp *longjmp __longjmp_chk deadheat_* dh_* __cxa_* _Unwind_* \
     _Zn* _Zd* _ZNSo*";
 /// Parts of the symbols of C++ library functions that interpret no input for the program, so that no symbolic input is lost in them.
-const CXX_SINKS: &str = "_Rb_tree _List_node _Prime_rehash __next_prime _Hash_bytes __hash_memory 6locale 8ios_base 9use_facet \
+const CXX_OPAQUE_INPUT_SINKS: &str = "_Rb_tree _List_node _Prime_rehash __next_prime _Hash_bytes __hash_memory 6locale 8ios_base 9use_facet \
     9has_facet __throw_ _error 9exception invalid_argument out_of_range 6thread __thread_struct condition_variable 5mutex \
     future __assoc_sub_state 6chrono 13basic_ostream __basic_file _M_widen_init __shared_weak_count 9to_string __atomic_ \
     9basic_iosI 14basic_ifstreamI 14basic_ofstreamI 13basic_fstreamI";
 
-fn is_sink(name: &str) -> bool {
+fn never_interprets_input(name: &str) -> bool {
     let matches = |known: &str| match (known.strip_suffix('*'), known.strip_prefix('*')) {
         (Some(start), _) => name.starts_with(start),
         (_, Some(end)) => name.ends_with(end),
         _ => known == name,
     };
     let is_cxx_library = ["_ZNSt", "_ZNKSt", "_ZSt"].iter().any(|p| name.starts_with(p));
-    SINKS.split(' ').any(matches) || is_cxx_library && CXX_SINKS.split(' ').any(|part| name.contains(part))
+    C_OPAQUE_INPUT_SINKS.split(' ').any(matches)
+        || is_cxx_library && CXX_OPAQUE_INPUT_SINKS.split(' ').any(|part| name.contains(part))
 }
 
 impl Concolic<'_> {
@@ -46,8 +47,8 @@ impl Concolic<'_> {
             return false;
         }
         match callee {
-            "" => self.origin != Origin::Library && !origin::is_rust(caller),
-            _ => !origin::is_rust(callee) && !is_sink(callee),
+            "" => self.origin != Origin::Library && !origin::is_rust_symbol(caller),
+            _ => !origin::is_rust_symbol(callee) && !never_interprets_input(callee),
         }
     }
 

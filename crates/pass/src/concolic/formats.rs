@@ -5,7 +5,7 @@ use crate::ir::{self, Ir, Value, c_string, llvm};
 use llvm_sys::core::*;
 
 /// The functions that may be redirected to a model, each with the index of its format argument.
-const FUNCTIONS: [(&str, u32); 4] = [
+const SPRINTF_FORMAT_ARG_INDICES: [(&str, u32); 4] = [
     ("snprintf", 2),
     ("sprintf", 1),
     ("__snprintf_chk", 4),
@@ -13,14 +13,15 @@ const FUNCTIONS: [(&str, u32); 4] = [
 ];
 
 pub fn redirect(ir: &Ir) {
-    for (name, position) in FUNCTIONS {
+    for (name, position) in SPRINTF_FORMAT_ARG_INDICES {
         let function = llvm!(LLVMGetNamedFunction(ir.module, c_string(name).as_ptr()));
         if function.is_null() || llvm!(LLVMIsDeclaration(function)) == 0 {
             continue;
         }
         let blocks = ir::functions(ir.module).into_iter().flat_map(ir::blocks);
         for call in blocks.flat_map(ir::instructions) {
-            if constant_format(call, function, position).is_some_and(|format| only_copies_text(&format)) {
+            if constant_format_string(call, function, position).is_some_and(|format| has_only_text_conversions(&format))
+            {
                 let signature = llvm!(LLVMGetCalledFunctionType(call));
                 let model = super::builder::runtime_function(ir, &format!("dh_model_{name}"), signature);
                 // The callee is the last operand.
@@ -30,7 +31,7 @@ pub fn redirect(ir: &Ir) {
     }
 }
 
-fn constant_format(call: Value, function: Value, position: u32) -> Option<Vec<u8>> {
+fn constant_format_string(call: Value, function: Value, position: u32) -> Option<Vec<u8>> {
     let calls_it = llvm!(!LLVMIsACallInst(call).is_null() && LLVMGetCalledValue(call) == function);
     if !calls_it || llvm!(LLVMGetNumArgOperands(call)) <= position {
         return None;
@@ -40,8 +41,8 @@ fn constant_format(call: Value, function: Value, position: u32) -> Option<Vec<u8
     is_constant.then(|| ir::initial_string(format))?
 }
 
-/// Whether all conversions are `%%`, `%c`, or `%s` with at most a precision.
-fn only_copies_text(mut format: &[u8]) -> bool {
+/// Whether every conversion in a `printf` format is `%%`, `%c`, or `%s` with at most a precision, so that the call only copies text.
+fn has_only_text_conversions(mut format: &[u8]) -> bool {
     loop {
         format = match format {
             [] => return true,

@@ -18,8 +18,8 @@ pub enum Origin {
     Program,
 }
 
-const LIBRARY_PATHS: [&str; 3] = ["/include/c++/", "/rustc/", "/rustlib/src/rust/"];
-const LIBRARY_PREFIXES: [&str; 10] = [
+const STD_LIBRARY_PATH_PARTS: [&str; 3] = ["/include/c++/", "/rustc/", "/rustlib/src/rust/"];
+const STD_LIBRARY_SYMBOL_PREFIXES: [&str; 10] = [
     "_ZNSt",
     "_ZNKSt",
     "_ZSt",
@@ -32,22 +32,22 @@ const LIBRARY_PREFIXES: [&str; 10] = [
     "_ZN3std",
 ];
 /// Crates that Rust's standard library uses to print a backtrace. They are half of its code and never see input.
-const BACKTRACE: [&str; 5] = [
+const MANGLED_BACKTRACE_CRATES: [&str; 5] = [
     "5gimli",
     "9addr2line",
     "12backtrace_rs",
     "6object4read",
     "11miniz_oxide",
 ];
-/// The crates of Rust's toolchain other than those in `BACKTRACE` that are also shipped without debug information.
-const HELPERS: [&str; 4] = ["6adler2", "6memchr", "6object", "14rustc_demangle"];
+/// The crates of Rust's toolchain other than those in `MANGLED_BACKTRACE_CRATES` that are also shipped without debug information.
+const MANGLED_STD_HELPER_CRATES: [&str; 4] = ["6adler2", "6memchr", "6object", "14rustc_demangle"];
 
-fn of_file(directory: &str, file: &str) -> Origin {
+fn origin_of_source_file(directory: &str, file: &str) -> Origin {
     let path = match file.starts_with('/') {
         true => file.to_owned(),
         false => format!("{directory}/{file}"),
     };
-    if LIBRARY_PATHS
+    if STD_LIBRARY_PATH_PARTS
         .iter()
         .chain(&deadheat_model::RUST_DEPENDENCIES)
         .any(|part| path.contains(part))
@@ -60,10 +60,14 @@ fn of_file(directory: &str, file: &str) -> Origin {
     }
 }
 
-/// The origin of a function that the module defines.
+/// Classifies a function that the module defines as code of the program, of a dependency, or of a standard library.
 pub fn of_function(function: Value) -> Origin {
     let name = ir::name(function);
-    if name.contains("dh_model_") || LIBRARY_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+    if name.contains("dh_model_")
+        || STD_LIBRARY_SYMBOL_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+    {
         return Origin::Library;
     }
     let text = |get: unsafe extern "C" fn(Value, *mut u32) -> *const std::ffi::c_char| {
@@ -75,31 +79,36 @@ pub fn of_function(function: Value) -> Origin {
         }
     };
     let file = text(LLVMGetDebugLocFilename);
-    let is_standard = matches!(rust_crate(&name), Some("core" | "alloc" | "std"));
-    let is_helper = name.starts_with("_R") && BACKTRACE.iter().chain(&HELPERS).any(|part| name.contains(part));
+    let is_standard = matches!(crate_of_v0_symbol(&name), Some("core" | "alloc" | "std"));
+    let is_helper = name.starts_with("_R")
+        && MANGLED_BACKTRACE_CRATES
+            .iter()
+            .chain(&MANGLED_STD_HELPER_CRATES)
+            .any(|part| name.contains(part));
     if file.is_empty() && (is_standard || is_helper) {
         return Origin::Library;
     }
-    of_file(&text(LLVMGetDebugLocDirectory), &file)
+    origin_of_source_file(&text(LLVMGetDebugLocDirectory), &file)
 }
 
-/// The origin of an instruction, given the origin of its function. The two differ where rustc has inlined another function.
+/// Classifies an instruction as code of the program, of a dependency, or of a standard library, given the class of its function. The two
+/// differ where rustc has inlined another function.
 pub fn of_instruction(instruction: Value, function: Origin) -> Origin {
     match debug_location::read(debug_location::node(instruction)) {
-        Some(at) if !at.inlined_at.is_null() => of_file(at.directory, at.file),
+        Some(at) if !at.inlined_at.is_null() => origin_of_source_file(at.directory, at.file),
         _ => function,
     }
 }
 
 /// Whether this is a symbol of Rust code.
-pub fn is_rust(name: &str) -> bool {
+pub fn is_rust_symbol(name: &str) -> bool {
     let hash = name.len().checked_sub(20).and_then(|at| name.get(at..));
     name.starts_with("_R") || name.starts_with("_ZN") && hash.is_some_and(|h| h.starts_with("17h") && h.ends_with('E'))
 }
 
 /// The crate that defines a function, from a symbol in Rust's v0 mangling scheme. A trait's default method has none.
-pub fn rust_crate(name: &str) -> Option<&str> {
-    fn after_disambiguator(text: &str) -> Option<&str> {
+pub fn crate_of_v0_symbol(name: &str) -> Option<&str> {
+    fn skip_v0_disambiguator(text: &str) -> Option<&str> {
         text.strip_prefix('s')
             .map_or(Some(text), |rest| Some(rest.split_once('_')?.1))
     }
@@ -108,9 +117,9 @@ pub fn rust_crate(name: &str) -> Option<&str> {
         rest = match rest.split_at_checked(1)? {
             ("N", nested) => nested.get(1..)?,
             ("I", generic) => generic,
-            ("M" | "X", implementation) => after_disambiguator(implementation)?,
+            ("M" | "X", implementation) => skip_v0_disambiguator(implementation)?,
             ("C", root) => {
-                let root = after_disambiguator(root)?;
+                let root = skip_v0_disambiguator(root)?;
                 let (length, text) = root.split_at(root.find(|c: char| !c.is_ascii_digit())?);
                 return text.get(..length.parse().ok()?);
             }
@@ -124,5 +133,5 @@ pub fn rust_crate(name: &str) -> Option<&str> {
 pub fn prints_backtraces(function: Value) -> bool {
     let name = ir::name(function);
     let names = |part: &&str| name.find(part).is_some_and(|at| at + part.len() < name.len());
-    name.starts_with("_R") && BACKTRACE.iter().any(names) && of_function(function) == Origin::Library
+    name.starts_with("_R") && MANGLED_BACKTRACE_CRATES.iter().any(names) && of_function(function) == Origin::Library
 }

@@ -17,7 +17,7 @@ pub fn split(ir: &Ir, function: Value) {
             _ => continue,
         };
         let ty = ir::type_of(stored.unwrap_or(access));
-        let Some(fields) = scalar_fields(ty).filter(|_| llvm!(LLVMGetVolatile(access)) == 0) else {
+        let Some(fields) = scalar_pair_field_types(ty).filter(|_| llvm!(LLVMGetVolatile(access)) == 0) else {
             continue;
         };
         ir.position(access, access);
@@ -41,7 +41,7 @@ pub fn split(ir: &Ir, function: Value) {
 }
 
 /// The types of the fields, if this is a structure of one or two integers or pointers.
-fn scalar_fields(ty: Type) -> Option<Vec<Type>> {
+fn scalar_pair_field_types(ty: Type) -> Option<Vec<Type>> {
     let kind = |ty: Type| llvm!(LLVMGetTypeKind(ty));
     let count = (kind(ty) == LLVMStructTypeKind).then(|| llvm!(LLVMCountStructElementTypes(ty)))?;
     let fields = Vec::from_iter((0..count).map(|index| llvm!(LLVMStructGetTypeAtIndex(ty, index))));

@@ -1,5 +1,6 @@
-//! Loops without calls get an uninstrumented copy, which runs while no memory and none of the loop's operands is symbolic. That is always
-//! so in a run with a mutated input. The copy counts its branch edges in registers, so it can be vectorised.
+//! Small loops without calls get an uninstrumented copy. The copy runs until the first byte of memory gets a symbolic expression, provided
+//! that none of the loop's operands is symbolic. That is always so in a run with a mutated input. The copy counts its branch edges in
+//! registers, so it can be vectorised.
 //!
 //! `cpp/plain_loops.cc` makes the copies, and leaves two kinds of placeholder calls that are replaced here.
 
@@ -11,11 +12,11 @@ use llvm_sys::core::*;
 use std::collections::HashMap;
 
 /// The placeholder function `i1 (operands of the loop…)`, which says whether the uninstrumented copy of a loop may run.
-const GUARD: &str = "dh.plain.guard";
+const LOOP_GUARD_PLACEHOLDER: &str = "dh.plain.guard";
 /// The placeholder function `void (i64 branch, i64 taken, i64 times)`, which reports branch counts at the exits of an uninstrumented loop.
-const COUNT: &str = "dh.plain.count";
+const BRANCH_COUNT_PLACEHOLDER: &str = "dh.plain.count";
 
-fn metadata(instruction: Value, name: &str) -> Option<Value> {
+fn named_metadata_node(instruction: Value, name: &str) -> Option<Value> {
     llvm!({
         let context = LLVMGetTypeContext(LLVMTypeOf(instruction));
         let kind = LLVMGetMDKindIDInContext(context, name.as_ptr().cast(), name.len() as u32);
@@ -25,20 +26,20 @@ fn metadata(instruction: Value, name: &str) -> Option<Value> {
 
 /// Whether a basic block belongs to the uninstrumented copy of a loop.
 pub fn is_copy(block: llvm_sys::prelude::LLVMBasicBlockRef) -> bool {
-    metadata(llvm!(LLVMGetBasicBlockTerminator(block)), "dh.plain").is_some()
+    named_metadata_node(llvm!(LLVMGetBasicBlockTerminator(block)), "dh.plain").is_some()
 }
 
 /// Whether a branch chooses between the uninstrumented copy of a loop (if taken) and the instrumented loop.
 pub fn is_choice(branch: Value) -> bool {
-    metadata(branch, "dh.plain.choice").is_some()
+    named_metadata_node(branch, "dh.plain.choice").is_some()
 }
 
 /// The number by which the counts of a loop's uninstrumented copy refer to this branch of the original loop.
 pub fn number(branch: Value) -> Option<u64> {
-    ir::constant(ir::operand(metadata(branch, "dh.plain.branch")?, 0))
+    ir::constant(ir::operand(named_metadata_node(branch, "dh.plain.branch")?, 0))
 }
 
-fn calls(instruction: Value, name: &str) -> bool {
+fn is_call_to(instruction: Value, name: &str) -> bool {
     ir::opcode(instruction) == LLVMCall && ir::name(llvm!(LLVMGetCalledValue(instruction))) == name
 }
 
@@ -46,7 +47,7 @@ impl Concolic<'_> {
     /// If `call` is the placeholder that guards a loop's uninstrumented copy, replaces it by a test that nothing is symbolic, and returns
     /// true.
     pub fn guard_copy(&self, call: Value) -> bool {
-        if !calls(call, GUARD) {
+        if !is_call_to(call, LOOP_GUARD_PLACEHOLDER) {
             return false;
         }
         let flag = llvm!({
@@ -71,7 +72,10 @@ impl Concolic<'_> {
 /// has those counters by branch number.
 pub fn add_counts(ir: &Ir, function: Value, hits: &HashMap<u64, Value>) {
     let copies = ir::blocks(function).into_iter().filter(|block| is_copy(*block));
-    for call in copies.flat_map(ir::instructions).filter(|i| calls(*i, COUNT)) {
+    for call in copies
+        .flat_map(ir::instructions)
+        .filter(|i| is_call_to(*i, BRANCH_COUNT_PLACEHOLDER))
+    {
         if let Some(hits) = ir::constant(ir::operand(call, 0)).and_then(|n| hits.get(&n)) {
             ir.position(call, call);
             let at = ir.offset(*hits, ir::operand(call, 1));

@@ -6,19 +6,19 @@
 use std::collections::HashMap;
 
 /// Runs go on while the probability of a new order is above 1/N.
-const NEW_ORDER_DIVISOR: usize = 50;
+const MAX_RUNS_PER_NEW_ORDER: usize = 50;
 
 /// Counts how many runs showed each order of events.
 #[derive(Debug, Default)]
-pub(super) struct Orders {
+pub(super) struct EventOrderCounts {
     times: HashMap<u64, usize>,
     runs: usize,
     /// The number of event orders that were seen only once or twice.
     rare: usize,
 }
 
-impl Orders {
-    pub fn add(&mut self, order: u64) {
+impl EventOrderCounts {
+    pub fn record_order(&mut self, order: u64) {
         let times = self.times.entry(order).or_default();
         *times += 1;
         self.runs += 1;
@@ -29,9 +29,9 @@ impl Orders {
         }
     }
 
-    /// Whether a further run is likely enough to show a new order.
-    pub fn are_promising(&self) -> bool {
-        self.rare * NEW_ORDER_DIVISOR > self.runs
+    /// Whether a further random run is likely enough to show an order of events that no run has shown yet.
+    pub fn is_new_order_likely(&self) -> bool {
+        self.rare * MAX_RUNS_PER_NEW_ORDER > self.runs
     }
 }
 
@@ -42,9 +42,9 @@ mod tests {
     #[test]
     fn repeated_orders_end_the_search() {
         let promises = |orders: &mut dyn Iterator<Item = u64>| {
-            let mut all = Orders::default();
-            orders.for_each(|order| all.add(order));
-            all.are_promising()
+            let mut all = EventOrderCounts::default();
+            orders.for_each(|order| all.record_order(order));
+            all.is_new_order_likely()
         };
         assert!(!promises(&mut [1; 40].into_iter()));
         assert!(promises(&mut (0..40).map(|run| run / 39)));

@@ -1,13 +1,13 @@
 //! What serial runs have shown of each operation. Runs are spent on those that change the shared state.
 
-use super::pairs::Probe;
+use super::pairs::SerialProbe;
 use deadheat_api::protocol::description::{Description, Domain, Operation};
 use deadheat_api::protocol::generate::steps;
 use deadheat_api::protocol::history::{History, Outcome};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
-struct Behaviour {
+struct OperationBehaviour {
     /// Up to two different results that the operation has returned.
     results: BTreeSet<String>,
     blocks: bool,
@@ -17,18 +17,18 @@ struct Behaviour {
 }
 
 #[derive(Debug)]
-pub(super) struct Behaviours(Vec<Behaviour>);
+pub(super) struct OperationBehaviours(Vec<OperationBehaviour>);
 
-impl Behaviours {
-    pub fn new(test: &Description) -> Behaviours {
-        let of = |operation: &Operation| Behaviour {
+impl OperationBehaviours {
+    pub fn new(test: &Description) -> OperationBehaviours {
+        let of = |operation: &Operation| OperationBehaviour {
             has_effect: operation.consumes
                 || operation.produces.is_some()
                 || operation.arguments.contains(&Domain::Unique),
             takes_value: operation.arguments.contains(&Domain::Unique),
-            ..Behaviour::default()
+            ..OperationBehaviour::default()
         };
-        Behaviours(test.operations.iter().map(of).collect())
+        OperationBehaviours(test.operations.iter().map(of).collect())
     }
 
     /// Whether the operation consumes or produces something, returns `()`, has blocked, or has changed the result of another call.
@@ -37,12 +37,12 @@ impl Behaviours {
     }
 
     /// Whether the operation takes a value, or has had an effect on a newly constructed structure.
-    pub fn changes_new_structure(&self, operation: usize) -> bool {
-        self.0[operation].takes_value || self.has_changed_new_structure(operation)
+    pub fn may_change_empty_state(&self, operation: usize) -> bool {
+        self.0[operation].takes_value || self.has_changed_empty_state(operation)
     }
 
     /// Whether the operation has had an effect on a newly constructed structure. Updating a missing key takes a value, but has none.
-    pub fn has_changed_new_structure(&self, operation: usize) -> bool {
+    pub fn has_changed_empty_state(&self, operation: usize) -> bool {
         self.0[operation].changes_new_structure
     }
 
@@ -50,7 +50,7 @@ impl Behaviours {
         self.0[operation].takes_value
     }
 
-    pub fn blocks(&self, operation: usize) -> bool {
+    pub fn has_blocked(&self, operation: usize) -> bool {
         self.0[operation].blocks
     }
 
@@ -58,7 +58,7 @@ impl Behaviours {
         self.0[operation].results.len() > 1
     }
 
-    pub fn observe(&mut self, probe: &Probe, test: &Description) {
+    pub fn record_probe(&mut self, probe: &SerialProbe, test: &Description) {
         let (scenario, calls) = (&probe.scenario, Vec::from_iter(probe.scenario.calls()));
         for (history, _) in &probe.runs {
             for (at, ((_, call), entry)) in calls.iter().zip(&history.entries).enumerate() {

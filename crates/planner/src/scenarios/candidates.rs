@@ -1,8 +1,8 @@
-//! Generates candidate scenarios of a given size, and the suffix of calls that observes a scenario's final state.
+//! Generates candidate scenarios (small concurrent call sequences) of a given size, and the final calls that observe the resulting state.
 
-use super::behaviour::Behaviours;
-use super::filling::{self, Ends};
-use super::pairs::Probe;
+use super::behaviour::OperationBehaviours;
+use super::filling::{self, CapacityBoundaries};
+use super::pairs::SerialProbe;
 use deadheat_api::protocol::description::{Description, Domain, Kind};
 use deadheat_api::protocol::generate::{Generator, steps};
 use deadheat_api::protocol::scenario::Scenario;
@@ -11,37 +11,37 @@ use std::collections::{HashMap, HashSet};
 const MAX_THREADS: usize = 4;
 const MAX_STEPS_PER_THREAD: usize = 4;
 /// The limit on a scenario's serial orders: for a test that runs them all, and for one that runs only those that are needed.
-const MAX_ORDERS: [u64; 2] = [210, 2520];
+const MAX_SERIAL_ORDERS: [u64; 2] = [210, 2520];
 /// An operation that changes the structure is chosen this many times as often as one that observes it.
-const EFFECT_WEIGHT: usize = 6;
+const MUTATING_OP_WEIGHT: usize = 6;
 /// The maximum number of set-up steps (prefixes) after which each operation is tried twice, to see whether it has an effect.
-const SURVEY_PREFIXES: usize = 4;
+const MAX_EFFECT_TEST_SETUPS: usize = 4;
 /// The maximum number of generation attempts for each new scenario that is requested.
-const ATTEMPTS: usize = 8;
+const ATTEMPTS_PER_SCENARIO: usize = 8;
 /// One in N candidates whose prefix first adds a value repeats that call, to fill the structure near a block end or its capacity.
-const FILLED: usize = 4;
+const PREFILL_ONE_IN: usize = 4;
 /// One in N prefixes that fill a structure then removes all values but one, so that a queue's other end is near the boundary too.
-const DRAINED: usize = 3;
-const SUFFIX_STEPS: usize = 3;
-/// The longest prefix after which all pairs of operations are tried in turn.
-const MAX_PAIR_PREFIX: usize = 2;
-/// One in N prefixes before a pair of operations may use operations that do not add values.
-const OTHER_PREFIX: usize = 4;
+const DRAIN_PREFILL_ONE_IN: usize = 3;
+const MAX_SUFFIX_STEPS: usize = 3;
+/// The maximum number of sequential set-up steps after which all pairs of operations are tried concurrently, one pair after another.
+const MAX_PAIR_PREFIX_STEPS: usize = 2;
+/// In one of N test cases for a pair of operations, the sequential set-up steps may also use operations that do not add values.
+const ANY_SETUP_OP_ONE_IN: usize = 4;
 
-fn least(domain: &Domain) -> u8 {
+fn smallest_value(domain: &Domain) -> u8 {
     match domain {
         Domain::Range(first, _) => *first,
         Domain::Unique => 0,
     }
 }
 
-fn size_of(scenario: &Scenario, test: &Description) -> usize {
+fn step_count(scenario: &Scenario, test: &Description) -> usize {
     scenario.parts.iter().map(|calls| steps(calls, test)).sum()
 }
 
 /// The variants of a two-step scenario in which one step is copied, into a third thread or an existing one. Two producers and a consumer
 /// are an example. Random scenarios rarely have this shape if a test has many operations.
-fn repetitions(pair: &Scenario) -> Vec<Scenario> {
+fn with_repeated_step(pair: &Scenario) -> Vec<Scenario> {
     let mut all = Vec::new();
     for (copied, other) in [(1, 2), (2, 1)] {
         let (step, mut three) = (&pair.parts[copied], pair.clone());
@@ -57,25 +57,25 @@ fn repetitions(pair: &Scenario) -> Vec<Scenario> {
 }
 
 #[derive(Debug)]
-pub(super) struct Candidates<'a> {
+pub(super) struct CandidateScenarios<'a> {
     test: &'a Description,
     generator: Generator<'a>,
     seen: HashSet<Scenario>,
-    /// The scenarios that are worth growing, without their suffixes.
+    /// The test cases whose search found something new, so they are worth extending by further steps. Their final observing calls are cut.
     parents: Vec<Scenario>,
-    /// For each length of the prefix, the constructors and pairs of operations that have yet to get their turn, the next one last.
-    pairs: [Vec<(usize, [usize; 2])>; MAX_PAIR_PREFIX + 1],
+    /// For each number of set-up steps, the operation pairs that are still to be tried, each with a constructor. The next one is last.
+    pairs: [Vec<(usize, [usize; 2])>; MAX_PAIR_PREFIX_STEPS + 1],
     /// The two-thread scenarios in which one thread has waited for the other, each with the waiting thread's index in `parts`.
     waits: Vec<(Scenario, usize)>,
-    /// The scenarios with a repeated step (see [repetitions](repetitions)) that have not been handed out yet, by size.
+    /// The test cases made by copying one step of a two-step case (see `with_repeated_step`) that have not been handed out yet, by size.
     repeated: HashMap<usize, Vec<Scenario>>,
-    ends: Ends,
-    pub behaviours: Behaviours,
+    ends: CapacityBoundaries,
+    pub behaviours: OperationBehaviours,
 }
 
-impl<'a> Candidates<'a> {
-    pub fn new(test: &'a Description, seed: u64) -> Candidates<'a> {
-        Candidates {
+impl<'a> CandidateScenarios<'a> {
+    pub fn new(test: &'a Description, seed: u64) -> CandidateScenarios<'a> {
+        CandidateScenarios {
             test,
             generator: Generator::new(test, seed),
             seen: HashSet::new(),
@@ -83,22 +83,22 @@ impl<'a> Candidates<'a> {
             pairs: Default::default(),
             waits: Vec::new(),
             repeated: HashMap::new(),
-            ends: Ends::default(),
-            behaviours: Behaviours::new(test),
+            ends: CapacityBoundaries::default(),
+            behaviours: OperationBehaviours::new(test),
         }
     }
 
-    /// Scenarios of one thread that show which operations have an effect, and where the structure grows.
-    pub fn survey(&mut self) -> Vec<Scenario> {
+    /// Single-threaded test cases that show which operations have an effect, and at which sizes the tested data structure grows.
+    pub fn effect_test_scenarios(&mut self) -> Vec<Scenario> {
         let test = self.test;
         let (mut changing, unknown): (Vec<usize>, Vec<usize>) = self
-            .steps()
+            .step_operations()
             .partition(|operation| self.behaviours.has_effect(*operation));
         // Those that take a value probably add it.
         changing.sort_by_key(|operation| test.operations[*operation].arguments.is_empty());
         let (mut all, prefixes) = (
-            filling::survey(test),
-            changing.iter().take(SURVEY_PREFIXES).map(Some).chain([None]),
+            filling::fill_scenarios(test),
+            changing.iter().take(MAX_EFFECT_TEST_SETUPS).map(Some).chain([None]),
         );
         for (prefix, operation) in prefixes.flat_map(|prefix| unknown.iter().map(move |operation| (prefix, *operation)))
         {
@@ -106,7 +106,11 @@ impl<'a> Candidates<'a> {
             scenario.parts[0].extend(prefix.into_iter().flat_map(|prefix| self.generator.step(*prefix)));
             scenario.parts[1] = vec![self.generator.step(operation); 2].concat();
             for call in scenario.parts.iter_mut().flatten() {
-                call.arguments = test.operations[call.operation].arguments.iter().map(least).collect();
+                call.arguments = test.operations[call.operation]
+                    .arguments
+                    .iter()
+                    .map(smallest_value)
+                    .collect();
             }
             all.extend(scenario.is_valid(test).then(|| scenario.normalised(test)));
         }
@@ -114,24 +118,24 @@ impl<'a> Candidates<'a> {
     }
 
     /// Generates at most `count` scenarios of `size` steps that were not returned before.
-    pub fn new_ones(&mut self, size: usize, count: usize) -> Vec<Scenario> {
+    pub fn generate_unseen(&mut self, size: usize, count: usize) -> Vec<Scenario> {
         let mut fresh = Vec::new();
-        for attempt in 0..count * ATTEMPTS {
+        for attempt in 0..count * ATTEMPTS_PER_SCENARIO {
             let scenario = match attempt % 3 {
-                0 => self.next_pair(size),
-                1 => self.child(size),
-                _ if attempt % 2 == 0 => self.around_wait(size),
-                _ => self.next_repetition(size),
+                0 => self.next_pair_scenario(size),
+                1 => self.grow_random_parent(size),
+                _ if attempt % 2 == 0 => self.extend_wait_scenario(size),
+                _ => self.take_repeat_scenario(size),
             };
             let scenario = scenario
-                .or_else(|| self.random(size))
-                .map(|scenario| self.filled(scenario).normalised(self.test));
+                .or_else(|| self.random_scenario(size))
+                .map(|scenario| self.maybe_fill_prefix(scenario).normalised(self.test));
             let is_small = |scenario: &Scenario| {
                 let is_short = scenario
                     .threads()
                     .iter()
                     .all(|calls| steps(calls, self.test) <= MAX_STEPS_PER_THREAD);
-                is_short && scenario.orders() <= MAX_ORDERS[usize::from(self.test.revision >= 2)]
+                is_short && scenario.orders() <= MAX_SERIAL_ORDERS[usize::from(self.test.revision >= 2)]
             };
             fresh.extend(scenario.filter(|scenario| is_small(scenario) && self.seen.insert(scenario.clone())));
             if fresh.len() == count {
@@ -142,20 +146,23 @@ impl<'a> Candidates<'a> {
     }
 
     /// Two calls with the same key in two threads, after a prefix that changes the structure. Most known bugs have this shape.
-    fn next_pair(&mut self, size: usize) -> Option<Scenario> {
-        let (test, prefix) = (self.test, Some(size - 2).filter(|prefix| *prefix <= MAX_PAIR_PREFIX)?);
+    fn next_pair_scenario(&mut self, size: usize) -> Option<Scenario> {
+        let (test, prefix) = (
+            self.test,
+            Some(size - 2).filter(|prefix| *prefix <= MAX_PAIR_PREFIX_STEPS)?,
+        );
         if self.pairs[prefix].is_empty() {
-            self.pairs[prefix] = self.all_pairs();
+            self.pairs[prefix] = self.operation_pairs();
         }
         let (constructor, pair) = self.pairs[prefix].pop()?;
         let mut changing = Vec::from_iter(
-            self.steps()
-                .filter(|operation| self.behaviours.changes_new_structure(*operation)),
+            self.step_operations()
+                .filter(|operation| self.behaviours.may_change_empty_state(*operation)),
         );
         let adds = |operation: &usize| test.operations[*operation].arguments.contains(&Domain::Unique);
-        if changing.iter().any(adds) && self.generator.below(OTHER_PREFIX) > 0 {
+        if changing.iter().any(adds) && self.generator.below(ANY_SETUP_OP_ONE_IN) > 0 {
             changing.retain(adds);
-            let has_added = |operation: &usize| self.behaviours.has_changed_new_structure(*operation);
+            let has_added = |operation: &usize| self.behaviours.has_changed_empty_state(*operation);
             if changing.iter().any(has_added) {
                 changing.retain(has_added);
             }
@@ -165,9 +172,9 @@ impl<'a> Candidates<'a> {
             ..Scenario::empty(2)
         };
         // One step of the prefix may give way to the drop of a handle, which can close the structure, or to a further waiter.
-        let drop = self.any_step(|_, own| test.operations[own].name.ends_with(".drop"));
+        let drop = self.pick_operation(|_, own| test.operations[own].name.ends_with(".drop"));
         let waiter = self
-            .any_step(Self::may_wait)
+            .pick_operation(Self::may_wait)
             .filter(|_| pair.iter().any(|own| self.may_wait(*own)));
         let further = match self.generator.below(3) {
             _ if prefix == 0 => None,
@@ -184,34 +191,34 @@ impl<'a> Candidates<'a> {
             scenario.parts.resize(scenario.parts.len().max(part + 2), Vec::new());
             scenario.parts[part].extend(self.generator.step(operation));
         }
-        scenario.is_valid(test).then(|| self.colliding(scenario))
+        scenario.is_valid(test).then(|| self.with_same_key(scenario))
     }
 
     /// Takes a pending scenario of this size that has a repeated step, choosing at random among those with the fewest calls.
-    fn next_repetition(&mut self, size: usize) -> Option<Scenario> {
+    fn take_repeat_scenario(&mut self, size: usize) -> Option<Scenario> {
         let all = self.repeated.get_mut(&size)?;
         let least = all.iter().map(|own| own.calls().count()).min()?;
         let shortest = Vec::from_iter((0..all.len()).filter(|at| all[*at].calls().count() == least));
         Some(all.swap_remove(shortest[self.generator.below(shortest.len())]))
     }
 
-    fn any_step(&mut self, fits: impl Fn(&Self, usize) -> bool) -> Option<usize> {
-        let fitting = Vec::from_iter(self.steps().filter(|own| fits(self, *own)));
+    fn pick_operation(&mut self, fits: impl Fn(&Self, usize) -> bool) -> Option<usize> {
+        let fitting = Vec::from_iter(self.step_operations().filter(|own| fits(self, *own)));
         fitting.get(self.generator.below(fitting.len())).copied()
     }
 
     fn may_wait(&self, operation: usize) -> bool {
-        self.behaviours.blocks(operation) || self.test.operations[operation].name.ends_with(".start")
+        self.behaviours.has_blocked(operation) || self.test.operations[operation].name.ends_with(".start")
     }
 
-    fn may_take(&self, operation: usize) -> bool {
+    fn may_remove_value(&self, operation: usize) -> bool {
         let own = &self.test.operations[operation];
         let is_plain = own.arguments.is_empty() && own.produces.is_none() && !own.consumes;
         is_plain && self.behaviours.has_effect(operation) && self.behaviours.has_several_results(operation)
     }
 
     /// Makes the first call of the prefix and all calls after the prefix use the same key, so that they conflict.
-    fn colliding(&self, mut scenario: Scenario) -> Scenario {
+    fn with_same_key(&self, mut scenario: Scenario) -> Scenario {
         let (prefix, threads) = scenario.parts.split_at_mut(1);
         for call in prefix[0].iter_mut().take(1).chain(threads.iter_mut().flatten()) {
             let mut arguments = call
@@ -219,22 +226,22 @@ impl<'a> Candidates<'a> {
                 .iter_mut()
                 .zip(&self.test.operations[call.operation].arguments);
             if let Some((key, domain)) = arguments.find(|(_, domain)| **domain != Domain::Unique) {
-                *key = least(domain);
+                *key = smallest_value(domain);
             }
         }
         scenario
     }
 
-    /// The operations with which a step can begin.
-    fn steps(&self) -> impl Iterator<Item = usize> + use<'a> {
+    /// The operations with which a step of a test case can begin: all except those that are called on a guard.
+    fn step_operations(&self) -> impl Iterator<Item = usize> + use<'a> {
         let test = self.test;
         (0..test.operations.len()).filter(|operation| !test.is_guard(test.operations[*operation].receiver))
     }
 
     /// The operation pairs to try, each with a constructor. Self-pairs go first; one with a read-only operation gets one constructor.
-    fn all_pairs(&mut self) -> Vec<(usize, [usize; 2])> {
+    fn operation_pairs(&mut self) -> Vec<(usize, [usize; 2])> {
         let mut pairs = Vec::new();
-        let (steps, constructors) = (Vec::from_iter(self.steps()), self.test.constructors.len() + 1);
+        let (steps, constructors) = (Vec::from_iter(self.step_operations()), self.test.constructors.len() + 1);
         for (at, &a) in steps.iter().enumerate() {
             for &b in &steps[at..] {
                 match [a, b].map(|own| self.behaviours.has_effect(own)) {
@@ -249,7 +256,7 @@ impl<'a> Candidates<'a> {
         pairs
     }
 
-    fn random(&mut self, size: usize) -> Option<Scenario> {
+    fn random_scenario(&mut self, size: usize) -> Option<Scenario> {
         // Each further thread has a chance of one in three.
         let threads = 2
             + (2..size.min(MAX_THREADS))
@@ -259,17 +266,17 @@ impl<'a> Candidates<'a> {
         (threads..size).for_each(|_| parts[self.generator.below(threads + 1)] += 1);
         let scenario = self.generator.scenario(&parts)?;
         Some(if self.generator.below(2) == 0 {
-            self.colliding(scenario)
+            self.with_same_key(scenario)
         } else {
             scenario
         })
     }
 
     /// Grows a scenario whose search found something new to `size` steps. The added steps may be in a new thread.
-    fn child(&mut self, size: usize) -> Option<Scenario> {
+    fn grow_random_parent(&mut self, size: usize) -> Option<Scenario> {
         let mut scenario = self.parents.get(self.generator.below(self.parents.len()))?.clone();
         for _ in 0..size
-            .checked_sub(size_of(&scenario, self.test))
+            .checked_sub(step_count(&scenario, self.test))
             .filter(|missing| *missing > 0)?
         {
             let part = self.generator.below(scenario.suffix().min(MAX_THREADS) + 1);
@@ -289,7 +296,8 @@ impl<'a> Candidates<'a> {
     fn with_further_waiter(&mut self, scenario: &Scenario) -> Option<Scenario> {
         let threads = scenario.threads();
         let calls = &threads[self.generator.below(threads.len())];
-        let waits = steps(calls, self.test) == 1 && calls.iter().any(|call| self.behaviours.blocks(call.operation));
+        let waits =
+            steps(calls, self.test) == 1 && calls.iter().any(|call| self.behaviours.has_blocked(call.operation));
         let mut longer =
             (waits && threads.len() < MAX_THREADS && self.generator.below(2) == 0).then(|| scenario.clone())?;
         longer.parts.insert(1, calls.clone());
@@ -298,41 +306,41 @@ impl<'a> Candidates<'a> {
 
     /// Extends a scenario in which a thread has waited: by another thread that may wait for the same event, or by a drop of the waking
     /// thread's handle. Wake-ups get lost between such rival waiters, and values before such drops.
-    fn around_wait(&mut self, size: usize) -> Option<Scenario> {
+    fn extend_wait_scenario(&mut self, size: usize) -> Option<Scenario> {
         let test = self.test;
         let fitting = Vec::from_iter(
             self.waits
                 .iter()
-                .filter(|(scenario, _)| size_of(scenario, test) + 1 == size),
+                .filter(|(scenario, _)| step_count(scenario, test) + 1 == size),
         );
         let (mut scenario, waiting) = (*fitting.get(self.generator.below(fitting.len()))?).clone();
         let receiver = |operation: usize| test.operations[operation].receiver;
         let [waiter, waker] = [waiting, 3 - waiting].map(|part| receiver(scenario.parts[part][0].operation));
-        let drop = self.any_step(|_, own| test.operations[own].name.ends_with(".drop") && receiver(own) == waker);
+        let drop = self.pick_operation(|_, own| test.operations[own].name.ends_with(".drop") && receiver(own) == waker);
         match drop.filter(|_| self.generator.below(2) == 0) {
             Some(drop) => scenario.parts[3 - waiting].extend(self.generator.step(drop)),
             None => {
-                let rival = self.any_step(|all, own| all.may_wait(own) && receiver(own) == waiter)?;
+                let rival = self.pick_operation(|all, own| all.may_wait(own) && receiver(own) == waiter)?;
                 scenario.parts.insert(1, self.generator.step(rival));
             }
         }
-        scenario.is_valid(test).then(|| self.colliding(scenario))
+        scenario.is_valid(test).then(|| self.with_same_key(scenario))
     }
 
-    fn filled(&mut self, scenario: Scenario) -> Scenario {
+    fn maybe_fill_prefix(&mut self, scenario: Scenario) -> Scenario {
         let adds = |operation: usize| self.test.operations[operation].arguments.contains(&Domain::Unique);
         let Some(first) = scenario.parts[0]
             .first()
-            .filter(|call| adds(call.operation) && self.generator.below(FILLED) == 0)
+            .filter(|call| adds(call.operation) && self.generator.below(PREFILL_ONE_IN) == 0)
         else {
             return scenario;
         };
-        let counts = self.ends.counts(scenario.constructor, first.operation);
+        let counts = self.ends.fill_counts(scenario.constructor, first.operation);
         let count = counts[self.generator.below(counts.len())];
         let mut calls = vec![first.clone(); count];
         if count > MAX_STEPS_PER_THREAD
-            && self.generator.below(DRAINED) == 0
-            && let Some(taking) = self.any_step(Self::may_take)
+            && self.generator.below(DRAIN_PREFILL_ONE_IN) == 0
+            && let Some(taking) = self.pick_operation(Self::may_remove_value)
         {
             calls.extend(vec![self.generator.step(taking); count - 1].concat());
         }
@@ -341,27 +349,33 @@ impl<'a> Candidates<'a> {
         if filled.is_valid(self.test) { filled } else { scenario }
     }
 
-    pub fn add_parent(&mut self, scenario: &Scenario) {
+    pub fn add_parent_to_grow(&mut self, scenario: &Scenario) {
         let mut parent = scenario.clone();
         parent.parts[scenario.suffix()].clear();
         self.parents.push(parent);
     }
 
-    pub fn observe(&mut self, probe: &Probe) {
-        self.behaviours.observe(probe, self.test);
-        self.ends.observe(probe);
+    pub fn record_probe(&mut self, probe: &SerialProbe) {
+        self.behaviours.record_probe(probe, self.test);
+        self.ends.record_probe(probe);
         let (test, pair) = (self.test, &probe.scenario);
         let mut firsts = pair.threads().iter().filter_map(|calls| calls.first());
-        if probe.is_dependent_pair(test) && firsts.all(|call| self.behaviours.has_effect(call.operation)) {
-            let valid = repetitions(pair).into_iter().filter(|own| own.is_valid(test));
-            self.repeated.entry(size_of(pair, test) + 1).or_default().extend(valid);
+        if probe.is_order_dependent_pair(test) && firsts.all(|call| self.behaviours.has_effect(call.operation)) {
+            let valid = with_repeated_step(pair).into_iter().filter(|own| own.is_valid(test));
+            self.repeated
+                .entry(step_count(pair, test) + 1)
+                .or_default()
+                .extend(valid);
         }
-        self.waits
-            .extend(probe.waiter(self.test).map(|waiter| (probe.scenario.clone(), waiter)));
+        self.waits.extend(
+            probe
+                .waiting_thread(self.test)
+                .map(|waiter| (probe.scenario.clone(), waiter)),
+        );
         for (operation, weight) in self.generator.weights.iter_mut().enumerate() {
             let is_on_guard = self.test.is_guard(self.test.operations[operation].receiver);
             *weight = if is_on_guard || self.behaviours.has_effect(operation) {
-                EFFECT_WEIGHT
+                MUTATING_OP_WEIGHT
             } else {
                 1
             };
@@ -369,7 +383,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// Appends a suffix that observes the final state: steps that have never blocked, and whose results depend on the state.
-    pub fn with_suffix(&mut self, mut scenario: Scenario) -> Scenario {
+    pub fn with_observing_suffix(&mut self, mut scenario: Scenario) -> Scenario {
         let (test, suffix) = (self.test, scenario.suffix());
         let mut operations = Vec::from_iter(0..test.operations.len());
         operations.retain(|operation| test.kinds[test.operations[*operation].receiver] != Kind::Guard);
@@ -381,10 +395,10 @@ impl<'a> Candidates<'a> {
             let step = self.generator.step(operation);
             let observes = |own: usize| self.behaviours.has_several_results(own) && !test.operations[own].is_ignored;
             let is_useful = step.iter().any(|call| observes(call.operation))
-                && !step.iter().any(|call| self.behaviours.blocks(call.operation));
+                && !step.iter().any(|call| self.behaviours.has_blocked(call.operation));
             let mut longer = scenario.clone();
             longer.parts[suffix].extend(step);
-            if is_useful && steps(&longer.parts[suffix], test) <= SUFFIX_STEPS && longer.is_valid(test) {
+            if is_useful && steps(&longer.parts[suffix], test) <= MAX_SUFFIX_STEPS && longer.is_valid(test) {
                 scenario = longer;
             }
         }

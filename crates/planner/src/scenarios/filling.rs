@@ -1,22 +1,22 @@
-//! Long prefixes, which bring a structure near the end of a block or a capacity. Serial runs show where those ends are.
+//! Long set-up sequences that fill a data structure almost to a block boundary or its capacity. Serial runs show where those limits are.
 
-use super::pairs::{Probe, without_numbers};
+use super::pairs::{SerialProbe, strip_digits};
 use deadheat_api::protocol::description::{Description, Domain};
 use deadheat_api::protocol::history::Outcome;
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::collections::HashMap;
 
-/// The number of repeated calls that look for a structure's block ends and capacity. Many structures first grow at 64 values.
-const SURVEY_CALLS: usize = 66;
+/// How often a value is added to find a data structure's block boundaries and capacity. Many structures first grow at 64 values.
+const CAPACITY_PROBE_CALLS: usize = 66;
 /// The numbers of values with which every structure is filled, wherever its block ends and capacity are.
-const SMALL_COUNTS: [usize; 3] = [2, 3, 4];
+const SMALL_FILL_COUNTS: [usize; 3] = [2, 3, 4];
 
-/// For each constructor and operation, the numbers of calls after which the next one does something new.
+/// For each constructor and adding operation, the call counts after which the next call behaves differently, as when a structure grows.
 #[derive(Debug, Default)]
-pub(super) struct Ends(HashMap<(usize, usize), Vec<usize>>);
+pub(super) struct CapacityBoundaries(HashMap<(usize, usize), Vec<usize>>);
 
-/// Scenarios whose only thread repeats an operation that adds a value without a key.
-pub(super) fn survey(test: &Description) -> Vec<Scenario> {
+/// Single-threaded test cases that repeat an operation which adds a value without a key, to find the sizes at which a structure grows.
+pub(super) fn fill_scenarios(test: &Description) -> Vec<Scenario> {
     let adding = (0..test.operations.len()).filter(|own| test.operations[*own].arguments == [Domain::Unique]);
     let of = |constructor, operation| {
         let mut scenario = Scenario {
@@ -28,7 +28,7 @@ pub(super) fn survey(test: &Description) -> Vec<Scenario> {
             arguments: vec![0],
             is_omitted: false,
         };
-        scenario.parts[1] = vec![call; SURVEY_CALLS];
+        scenario.parts[1] = vec![call; CAPACITY_PROBE_CALLS];
         scenario.is_valid(test).then(|| scenario.normalised(test))
     };
     let all =
@@ -37,32 +37,32 @@ pub(super) fn survey(test: &Description) -> Vec<Scenario> {
         .collect()
 }
 
-impl Ends {
-    /// Records the block ends and capacities that a probe shows, if its scenario comes from [`survey`].
-    pub fn observe(&mut self, probe: &Probe) {
+impl CapacityBoundaries {
+    /// Records the sizes at which the structure grew or became full in a serial run, if that run's test case comes from [`fill_scenarios`].
+    pub fn record_probe(&mut self, probe: &SerialProbe) {
         if let ([calls], [(history, points), ..]) = (probe.scenario.threads(), &probe.runs[..])
-            && calls.len() == SURVEY_CALLS
+            && calls.len() == CAPACITY_PROBE_CALLS
         {
-            let outcomes = Vec::from_iter(history.entries.iter().map(|entry| without_numbers(&entry.outcome)));
+            let outcomes = Vec::from_iter(history.entries.iter().map(|entry| strip_digits(&entry.outcome)));
             self.0.insert(
                 (probe.scenario.constructor, calls[0].operation),
-                ends(&outcomes, points),
+                find_boundaries(&outcomes, points),
             );
         }
     }
 
-    /// The lengths that a prefix with this constructor and operation may have.
-    pub fn counts(&self, constructor: usize, operation: usize) -> Vec<usize> {
+    /// How often a test case's set-up may repeat this adding operation: a few times, or up to a count near a block boundary or capacity.
+    pub fn fill_counts(&self, constructor: usize, operation: usize) -> Vec<usize> {
         let ends = self.0.get(&(constructor, operation)).into_iter().flatten();
         let near = ends
             .flat_map(|end| end - 1..=end + 1)
-            .filter(|count| *count > SMALL_COUNTS[2]);
-        SMALL_COUNTS.into_iter().chain(near).collect()
+            .filter(|count| *count > SMALL_FILL_COUNTS[2]);
+        SMALL_FILL_COUNTS.into_iter().chain(near).collect()
     }
 }
 
-/// The calls with a new result, or with more scheduling points than any before them. The first call may set things up, and is left out.
-fn ends(outcomes: &[Outcome], points: &[u64]) -> Vec<usize> {
+/// The indices of calls with a new result or more scheduling points than all earlier ones. The first call may set up, so it is left out.
+fn find_boundaries(outcomes: &[Outcome], points: &[u64]) -> Vec<usize> {
     let is_new = |at: &usize| {
         !outcomes[..*at].contains(&outcomes[*at]) || points[1..*at].iter().all(|before| *before < points[*at])
     };
@@ -77,6 +77,6 @@ mod tests {
     #[test]
     fn a_longer_path_and_a_new_result_are_ends() {
         let outcomes = ["Ok", "Ok", "Ok", "Ok", "Ok", "Ok", "Full", "Full"].map(|own| Outcome::Returned(own.into()));
-        assert_eq!(ends(&outcomes, &[9, 2, 2, 5, 2, 5, 1, 1]), [3, 6]);
+        assert_eq!(find_boundaries(&outcomes, &[9, 2, 2, 5, 2, 5, 1, 1]), [3, 6]);
     }
 }

@@ -3,28 +3,28 @@
 //! Many bugs need only this one preemption. The exhaustive search has those executions too, but may come to them late.
 
 use deadheat_model::ThreadId;
-use deadheat_model::execution::{Action, Aim, AimOrder, Log};
+use deadheat_model::execution::{Log, LoggedEventAction, TargetedRunThreadOrder, WriteThenAccessGoal};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// A key that no access has. It is used as the target of the other threads, so that they do not stop.
-const NO_KEY: u32 = 0;
+const NO_ACCESS_KEY: u32 = 0;
 
 /// A thread and the access before which it is paused, with the order in which the other threads run.
-pub(super) type Pause = (Aim, AimOrder);
+pub(super) type AccessPause = (WriteThenAccessGoal, TargetedRunThreadOrder);
 
-/// The pauses (a thread held before one access) that one scenario's search can still try.
+/// The pauses (each holds one thread before one access) that the schedule search of one test case can still try.
 #[derive(Debug, Default)]
-pub(super) struct Pauses {
-    waiting: Vec<Pause>,
+pub(super) struct PendingPauses {
+    waiting: Vec<AccessPause>,
     /// The access key of each pause added so far, with the order of the other threads. It prevents duplicates.
-    known: HashSet<(u32, AimOrder)>,
+    added_keys: HashSet<(u32, TargetedRunThreadOrder)>,
 }
 
-impl Pauses {
-    /// Adds a pause for each access that conflicts with another thread's. Skips the main thread, which runs only prefix and suffix.
-    pub fn add(&mut self, log: &Log) {
+impl PendingPauses {
+    /// Adds a pause for each access that conflicts with another thread's. Skips the main thread, which runs only set-up and final checks.
+    pub fn add_from_log(&mut self, log: &Log) {
         let accesses = log.events.iter().filter_map(|event| match &event.action {
-            Action::Access(access) if event.thread != ThreadId::MAIN => Some((event, access)),
+            LoggedEventAction::Access(access) if event.thread != ThreadId::MAIN => Some((event, access)),
             _ => None,
         });
         let mut users: HashMap<u32, HashSet<(ThreadId, bool)>> = HashMap::new();
@@ -35,7 +35,7 @@ impl Pauses {
                 .insert((event.thread, access.written.is_some()));
         }
         let threads = BTreeSet::from_iter(users.values().flatten().map(|(thread, _)| *thread));
-        let wake_ups = wake_ups(log);
+        let wake_ups = waker_waiter_pairs(log);
         for (event, access) in accesses {
             let conflicts =
                 |(thread, writes): &(ThreadId, bool)| *thread != event.thread && (*writes || access.written.is_some());
@@ -51,38 +51,38 @@ impl Pauses {
                 .into_iter()
                 .chain(others.skip(1).map(|other| (None, Some(other))))
                 .chain(before.map(|other| (Some(other), None)));
-            let aim = Aim {
+            let aim = WriteThenAccessGoal {
                 writer: event.thread,
                 write: event.key,
-                read: NO_KEY,
+                read: NO_ACCESS_KEY,
             };
-            let orders = orders.map(|(before, during)| AimOrder { before, during });
-            let new = orders.filter(|order| self.known.insert((event.key, *order)));
+            let orders = orders.map(|(before, during)| TargetedRunThreadOrder { before, during });
+            let new = orders.filter(|order| self.added_keys.insert((event.key, *order)));
             self.waiting.extend(new.map(|order| (aim, order)));
         }
     }
 
     /// Takes a pause in which the other threads run in their default order.
-    pub fn take_default(&mut self) -> Option<Pause> {
+    pub fn take_default_order(&mut self) -> Option<AccessPause> {
         Some(self.waiting.remove(self.waiting.iter().position(has_default_order)?))
     }
 
     /// Takes the pause with the lowest `count`. Ties go to one in which the other threads run in their default order.
-    pub fn take(&mut self, count: impl Fn(&Pause) -> u32) -> Option<Pause> {
-        let rank = |pause: &Pause| (count(pause), !has_default_order(pause));
+    pub fn take_least_tried(&mut self, count: impl Fn(&AccessPause) -> u32) -> Option<AccessPause> {
+        let rank = |pause: &AccessPause| (count(pause), !has_default_order(pause));
         let next = (0..self.waiting.len()).min_by_key(|at| rank(&self.waiting[*at]))?;
         Some(self.waiting.remove(next))
     }
 }
 
-fn has_default_order((_, order): &Pause) -> bool {
-    *order == AimOrder::default()
+fn has_default_order((_, order): &AccessPause) -> bool {
+    *order == TargetedRunThreadOrder::default()
 }
 
 /// The pairs of a thread that ended another thread's wait, and the thread that waited.
-fn wake_ups(log: &Log) -> HashSet<(ThreadId, ThreadId)> {
+fn waker_waiter_pairs(log: &Log) -> HashSet<(ThreadId, ThreadId)> {
     let wakers = log.events.iter().flat_map(|event| match &event.action {
-        Action::After(sources) => sources.iter().map(|source| (*source, event.thread)).collect(),
+        LoggedEventAction::After(sources) => sources.iter().map(|source| (*source, event.thread)).collect(),
         _ => Vec::new(),
     });
     wakers

@@ -5,47 +5,53 @@
 //! graph. An instruction is in a critical section if it lies between an acquisition and a release on some path, or if a
 //! release follows on every path.
 
-use super::calls::{Calls, site};
+use super::calls::{CallSyncEffects, site_of_instruction};
 use deadheat_ir::{Function, FunctionId, Terminator};
 
 /// The limit on the count of held locks. It also ends the analysis of loops that take many locks.
-const MAX_DEPTH: u8 = 3;
+const MAX_LOCK_DEPTH: u8 = 3;
 
 /// The number of locks that the function may hold at each of its instructions.
-pub(super) fn depths(calls: &Calls<'_>, function: FunctionId) -> Vec<u8> {
+pub(super) fn max_locks_held(calls: &CallSyncEffects<'_>, function: FunctionId) -> Vec<u8> {
     let body = &calls.subject.module[function];
     let count = body.instructions.len();
-    let changes: Vec<i8> = (0..count).map(|at| calls.effects(site(function, at)).locks).collect();
+    let changes: Vec<i8> = (0..count)
+        .map(|at| calls.sync_effects_at(site_of_instruction(function, at)).locks)
+        .collect();
     if changes.iter().all(|change| *change == 0) {
         return vec![0; count];
     }
     let order = &calls.subject.shapes[function.index()].order;
     if changes.iter().all(|change| *change >= 0) {
         // The caller releases the lock. A wrapper here may be a function that starts a subsystem, so it does not count.
-        let direct = |at: usize| calls.model(site(function, at)).map_or(0, |_| changes[at]);
-        return acquired(body, order, &(0..count).map(direct).collect::<Vec<_>>());
+        let direct = |at: usize| {
+            calls
+                .library_model_at(site_of_instruction(function, at))
+                .map_or(0, |_| changes[at])
+        };
+        return locks_acquired_before(body, order, &(0..count).map(direct).collect::<Vec<_>>());
     }
-    let before = acquired(body, order, &changes);
+    let before = locks_acquired_before(body, order, &changes);
     let (may, must) = (
-        released(body, order, &changes, u8::max),
-        released(body, order, &changes, u8::min),
+        locks_released_after(body, order, &changes, u8::max),
+        locks_released_after(body, order, &changes, u8::min),
     );
     (0..count).map(|at| must[at].max(before[at].min(may[at]))).collect()
 }
 
-fn step(depth: u8, change: i8) -> u8 {
-    depth.saturating_add_signed(change).min(MAX_DEPTH)
+fn apply_lock_change(depth: u8, change: i8) -> u8 {
+    depth.saturating_add_signed(change).min(MAX_LOCK_DEPTH)
 }
 
 /// For each instruction, the maximum number of locks that a path to it acquires and keeps. Back edges are ignored, since a conditional
 /// release would leave the whole loop in a critical section.
-fn acquired(body: &Function, order: &[usize], changes: &[i8]) -> Vec<u8> {
+fn locks_acquired_before(body: &Function, order: &[usize], changes: &[i8]) -> Vec<u8> {
     let (mut entries, mut depths) = (vec![0; body.blocks.len()], vec![0; changes.len()]);
     for block in order {
         let mut depth = entries[*block];
         for at in body.blocks[*block].range() {
             depths[at] = depth;
-            depth = step(depth, changes[at]);
+            depth = apply_lock_change(depth, changes[at]);
         }
         for next in body.blocks[*block].terminator.successors() {
             entries[next.index()] = depth.max(entries[next.index()]);
@@ -55,7 +61,7 @@ fn acquired(body: &Function, order: &[usize], changes: &[i8]) -> Vec<u8> {
 }
 
 /// For each instruction, the number of locks that paths from it release without having acquired them. `merge` combines the paths.
-fn released(body: &Function, order: &[usize], changes: &[i8], merge: fn(u8, u8) -> u8) -> Vec<u8> {
+fn locks_released_after(body: &Function, order: &[usize], changes: &[i8], merge: fn(u8, u8) -> u8) -> Vec<u8> {
     // Paths that end the process or unwind say nothing. Blocks of an endless loop start from nothing held.
     let is_dead_end = |block: usize| {
         matches!(
@@ -64,7 +70,7 @@ fn released(body: &Function, order: &[usize], changes: &[i8], merge: fn(u8, u8) 
         )
     };
     let (mut entries, mut depths) = (vec![None; body.blocks.len()], vec![0; changes.len()]);
-    for _ in 0..=MAX_DEPTH {
+    for _ in 0..=MAX_LOCK_DEPTH {
         for block in order.iter().rev().filter(|block| !is_dead_end(**block)) {
             let successors = body.blocks[*block].terminator.successors();
             let mut depth = successors
@@ -72,7 +78,7 @@ fn released(body: &Function, order: &[usize], changes: &[i8], merge: fn(u8, u8) 
                 .reduce(merge)
                 .unwrap_or(0);
             for at in body.blocks[*block].range().rev() {
-                depth = step(depth, -changes[at]);
+                depth = apply_lock_change(depth, -changes[at]);
                 depths[at] = depth;
             }
             entries[*block] = Some(depth);

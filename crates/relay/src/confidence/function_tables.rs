@@ -9,9 +9,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
 
 /// The maximum number of values that are traced back to find the functions stored in one field.
-const MAX_VALUES: usize = 4096;
+const MAX_TRACED_VALUES: usize = 4096;
 
-pub(super) struct FunctionTables {
+pub(super) struct FieldCallTargets {
     fields: FxHashMap<TagId, Vec<FunctionId>>,
     /// The functions that the program stores in any struct field.
     stored: FxHashSet<FunctionId>,
@@ -19,21 +19,22 @@ pub(super) struct FunctionTables {
 
 /// The sources of function pointers: initialisers and stores for each field, and call arguments for each function.
 #[derive(Default)]
-struct Flows<'a> {
+struct FunctionPointerFlows<'a> {
     initial: FxHashMap<TagId, Vec<FunctionId>>,
     stored: FxHashMap<TagId, Vec<(FunctionId, Value)>>,
     arguments: FxHashMap<FunctionId, Vec<(FunctionId, &'a [Value])>>,
 }
 
-impl FunctionTables {
-    pub fn of(module: &Module) -> FunctionTables {
-        let (mut flows, mut called) = (Flows::default(), FxHashSet::default());
+impl FieldCallTargets {
+    pub fn from_module(module: &Module) -> FieldCallTargets {
+        let (mut flows, mut called) = (FunctionPointerFlows::default(), FxHashSet::default());
         for symbol in &module.symbols {
             let SymbolKind::Variable { initialisers, .. } = &symbol.kind else {
                 continue;
             };
             for item in initialisers {
-                if let (Some(tag), Some(function)) = (item.tag, function(module, Value::Constant(item.value))) {
+                if let (Some(tag), Some(function)) = (item.tag, constant_function(module, Value::Constant(item.value)))
+                {
                     flows.initial.entry(tag).or_default().push(function);
                 }
             }
@@ -49,7 +50,7 @@ impl FunctionTables {
                     Operation::Call {
                         callee: Callee::Indirect(value),
                         ..
-                    } => called.extend(field(body, *value)),
+                    } => called.extend(field_loaded_from(body, *value)),
                     Operation::Call {
                         callee: Callee::Direct(symbol),
                         arguments,
@@ -65,7 +66,7 @@ impl FunctionTables {
         }
         let fields: FxHashMap<_, _> = called
             .into_iter()
-            .map(|tag| (tag, flows.functions(module, tag)))
+            .map(|tag| (tag, flows.functions_stored_in_field(module, tag)))
             .collect();
         let stored = fields
             .values()
@@ -73,33 +74,35 @@ impl FunctionTables {
             .flatten()
             .copied()
             .collect();
-        FunctionTables { fields, stored }
+        FieldCallTargets { fields, stored }
     }
 
-    /// Whether a called value was read from a field, and the program stores this function only in other fields.
-    pub fn is_misplaced(&self, body: &Function, called: Value, target: FunctionId) -> bool {
-        field(body, called).is_some() && self.stored.contains(&target) && !self.targets(body, called).contains(&target)
+    /// Whether the called function pointer was read from a struct field, while the program stores `target` only in other fields.
+    pub fn is_target_stored_only_elsewhere(&self, body: &Function, called: Value, target: FunctionId) -> bool {
+        field_loaded_from(body, called).is_some()
+            && self.stored.contains(&target)
+            && !self.targets_of_pointer(body, called).contains(&target)
     }
 
-    /// The functions in the field that a called value was read from, in order.
-    pub fn targets(&self, body: &Function, called: Value) -> &[FunctionId] {
-        field(body, called)
+    /// The functions that the program stores in the struct field from which the called function pointer was loaded, sorted.
+    pub fn targets_of_pointer(&self, body: &Function, called: Value) -> &[FunctionId] {
+        field_loaded_from(body, called)
             .and_then(|tag| self.fields.get(&tag))
             .map_or(&[], Vec::as_slice)
     }
 }
 
-impl Flows<'_> {
-    fn functions(&self, module: &Module, tag: TagId) -> Vec<FunctionId> {
+impl FunctionPointerFlows<'_> {
+    fn functions_stored_in_field(&self, module: &Module, tag: TagId) -> Vec<FunctionId> {
         let (mut found, mut fields, mut values) = (BTreeSet::new(), vec![tag], Vec::new());
         let (mut seen_fields, mut seen_values) = (FxHashSet::default(), FxHashSet::default());
-        while seen_values.len() < MAX_VALUES {
+        while seen_values.len() < MAX_TRACED_VALUES {
             for tag in fields.drain(..).filter(|tag| seen_fields.insert(*tag)) {
                 found.extend(self.initial.get(&tag).into_iter().flatten());
                 values.extend(self.stored.get(&tag).into_iter().flatten());
             }
             let Some((id, value)) = values.pop() else { break };
-            found.extend(function(module, value));
+            found.extend(constant_function(module, value));
             let Some(local) = value.local().filter(|local| seen_values.insert((id, *local))) else {
                 continue;
             };
@@ -119,29 +122,29 @@ impl Flows<'_> {
     }
 }
 
-/// Whether a function is among the constants that a value is selected from.
-pub(super) fn is_alternative(module: &Module, body: &Function, value: Value, target: FunctionId) -> bool {
+/// Whether `value` may be the address of `target`, either directly or as one of the constants that select and phi instructions choose from.
+pub(super) fn is_among_selected_constants(module: &Module, body: &Function, value: Value, target: FunctionId) -> bool {
     let (mut due, mut seen) = (vec![value], FxHashSet::default());
     while let Some(value) = due.pop() {
         let local = value.local().filter(|local| seen.insert(*local));
         match local.and_then(|local| Some(&body.definition(local)?.operation)) {
             Some(Operation::Select { yes, no, .. }) => due.extend([*yes, *no]),
             Some(Operation::Phi { incoming }) => due.extend(incoming.iter().map(|(_, value)| *value)),
-            _ if function(module, value) == Some(target) => return true,
+            _ if constant_function(module, value) == Some(target) => return true,
             _ => {}
         }
     }
     false
 }
 
-fn function(module: &Module, value: Value) -> Option<FunctionId> {
+fn constant_function(module: &Module, value: Value) -> Option<FunctionId> {
     match module.constant(value)? {
         Constant::Address { symbol, offset: 0, .. } => module[*symbol].body(),
         _ => None,
     }
 }
 
-fn field(body: &Function, value: Value) -> Option<TagId> {
+fn field_loaded_from(body: &Function, value: Value) -> Option<TagId> {
     match body.definition(value.local()?)?.operation {
         Operation::Load { access, .. } => access.tag,
         _ => None,

@@ -1,14 +1,17 @@
 //! Call chains that a thread can really take, with as few locks as possible.
 //!
-//! The search runs over the calls that the top-down pass has seen, without those through unresolved pointers, on failure
-//! paths and into boot code. It is Dijkstra's algorithm, and the cost of a call is the number of locks held around it.
+//! The search runs over the calls that the top-down pass has seen, without those through unresolved pointers, on failure paths and into
+//! boot code. It is Dijkstra's algorithm, and the cost of a call is the number of locks held around it.
+//!
+//! Chains are searched again here, for each thread root (kind of thread) and function, because a calling context of the top-down pass
+//! remembers only its first caller, which is often an unresolved call.
 
-use super::calls::Calls;
-use super::phases::Phases;
-use super::usage::Usage;
+use super::calls::CallSyncEffects;
+use super::phases::ChildThreadPhases;
+use super::usage::InstructionFacts;
 use crate::contexts::top_down::TopDown;
 use crate::domain::access_path::Site;
-use crate::options::Observed;
+use crate::options::DynamicObservations;
 use crate::program::models::RootKind;
 use crate::threads::thread_root::Start;
 use crate::warnings::evidence::Route;
@@ -21,7 +24,7 @@ use std::rc::Rc;
 
 /// How the target of a call is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Resolution {
+enum CalleeResolution {
     /// The callee is the only target, the caller names it, or a run has called it from this call site.
     Exact,
     /// The callee is one of the functions that the program stores in the struct field that the call goes through.
@@ -31,46 +34,57 @@ enum Resolution {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Edge {
+pub(super) struct CallEdge {
     pub site: Site,
     pub callee: FunctionId,
-    resolution: Resolution,
+    resolution: CalleeResolution,
 }
 
-/// The resolved calls of one thread root that are not on failure paths.
+/// The call graph of one thread root (a kind of thread). It has only the calls whose targets are known and that are not on a path to a
+/// crash or an error exit.
 #[derive(Default)]
-pub(super) struct Edges {
+pub(super) struct ThreadCallGraph {
     starts: BTreeSet<FunctionId>,
-    from: BTreeMap<FunctionId, Vec<Edge>>,
+    from: BTreeMap<FunctionId, Vec<CallEdge>>,
     callers: FxHashMap<FunctionId, Vec<FunctionId>>,
 }
 
-impl Edges {
-    fn of_all(usage: &Usage<'_>, found: &TopDown, observed: &Observed) -> Vec<Edges> {
-        let mut all: Vec<Edges> = found.roots.iter().map(|_| Edges::default()).collect();
+impl ThreadCallGraph {
+    fn build_for_all_roots(
+        usage: &InstructionFacts<'_>,
+        found: &TopDown,
+        observed: &DynamicObservations,
+    ) -> Vec<ThreadCallGraph> {
+        let mut all: Vec<ThreadCallGraph> = found.roots.iter().map(|_| ThreadCallGraph::default()).collect();
         for context in found.contexts.iter().filter(|context| context.caller.is_none()) {
-            if !usage.is_boot_code(context.function) {
+            if !usage.is_kernel_init_or_exit_code(context.function) {
                 all[context.root].starts.insert(context.function);
             }
         }
         for (&(root, site, callee), &is_certain) in &found.calls {
             let caller = FunctionId::new(site.function);
             let resolution = if observed.calls.contains(&(site, callee)) {
-                Resolution::Exact
-            } else if usage.calls.model(site).is_some_and(|model| model.runs_registered) {
-                Resolution::Event
-            } else if is_certain && !usage.calls.is_misplaced(site, callee)
-                || usage.calls.in_field(site) == [callee]
-                || usage.calls.chooses(site, callee)
+                CalleeResolution::Exact
+            } else if usage
+                .calls
+                .library_model_at(site)
+                .is_some_and(|model| model.runs_registered)
             {
-                Resolution::Exact
-            } else if usage.calls.in_field(site).binary_search(&callee).is_ok() {
-                Resolution::Field
+                CalleeResolution::Event
+            } else if is_certain && !usage.calls.is_target_only_in_other_fields(site, callee)
+                || usage.calls.targets_stored_in_field(site) == [callee]
+                || usage.calls.is_chosen_by_caller(site, callee)
+            {
+                CalleeResolution::Exact
+            } else if usage.calls.targets_stored_in_field(site).binary_search(&callee).is_ok() {
+                CalleeResolution::Field
             } else {
                 continue;
             };
-            if !usage.is_failing(site, all[root].starts.contains(&caller)) && !usage.is_boot_code(callee) {
-                let edge = Edge {
+            if !usage.is_on_failure_path(site, all[root].starts.contains(&caller))
+                && !usage.is_kernel_init_or_exit_code(callee)
+            {
+                let edge = CallEdge {
                     site,
                     callee,
                     resolution,
@@ -85,25 +99,25 @@ impl Edges {
         all
     }
 
-    pub fn from(&self, function: FunctionId) -> &[Edge] {
+    pub fn calls_from(&self, function: FunctionId) -> &[CallEdge] {
         self.from.get(&function).map_or(&[], Vec::as_slice)
     }
 
-    pub fn callers(&self, function: FunctionId) -> impl Iterator<Item = FunctionId> + '_ {
+    pub fn callers_of(&self, function: FunctionId) -> impl Iterator<Item = FunctionId> + '_ {
         self.callers.get(&function).into_iter().flatten().copied()
     }
 
-    /// The thread root's start functions, and all callees of its calls.
-    pub fn functions(&self) -> impl Iterator<Item = FunctionId> + '_ {
+    /// The functions of this thread's call graph: its start functions, and the callees of all its calls.
+    pub fn all_functions(&self) -> impl Iterator<Item = FunctionId> + '_ {
         self.starts.iter().chain(self.callers.keys()).copied()
     }
 
     /// The functions that are reachable through these calls from the thread root's start functions.
-    pub fn reached(&self) -> FxHashSet<FunctionId> {
+    pub fn reachable_functions(&self) -> FxHashSet<FunctionId> {
         let (mut reached, mut due) = (FxHashSet::default(), Vec::from_iter(self.starts.iter().copied()));
         while let Some(function) = due.pop() {
             if reached.insert(function) {
-                due.extend(self.from(function).iter().map(|edge| edge.callee));
+                due.extend(self.calls_from(function).iter().map(|edge| edge.callee));
             }
         }
         reached
@@ -112,7 +126,7 @@ impl Edges {
 
 /// The restrictions on the call chains that a search may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Policy {
+pub(super) struct CallChainPolicy {
     pub root: usize,
     /// If set, the access must happen while the threads started by this creation call are running.
     pub beside: Option<Site>,
@@ -123,30 +137,30 @@ pub(super) struct Policy {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct State {
+struct ChainSearchState {
     function: FunctionId,
     is_beside: bool,
     repeats: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Node {
+struct ChainSearchNode {
     locks: u8,
     length: u32,
-    from: Option<(State, Site)>,
+    from: Option<(ChainSearchState, Site)>,
     callback: Option<FunctionId>,
 }
 
-struct Search {
-    phases: Option<Rc<Phases>>,
-    nodes: FxHashMap<State, Node>,
+struct CallChainSearch {
+    phases: Option<Rc<ChildThreadPhases>>,
+    nodes: FxHashMap<ChainSearchState, ChainSearchNode>,
 }
 
 /// The call chain to an access that holds the fewest locks.
 #[derive(Clone)]
-pub(super) struct Chain {
-    search: Rc<Search>,
-    state: State,
+pub(super) struct CallChain {
+    search: Rc<CallChainSearch>,
+    state: ChainSearchState,
     /// The number of locks that may be held at the access.
     pub locks: u8,
     /// The number of calls in the chain.
@@ -157,8 +171,8 @@ pub(super) struct Chain {
     pub callback: Option<FunctionId>,
 }
 
-impl Chain {
-    pub fn route(&self) -> Route {
+impl CallChain {
+    pub fn start_function_and_call_sites(&self) -> Route {
         let (mut state, mut calls) = (self.state, Vec::new());
         while let Some((caller, site)) = self.search.nodes[&state].from {
             calls.push(site);
@@ -171,19 +185,19 @@ impl Chain {
     }
 }
 
-pub(super) struct Routes<'a> {
-    pub usage: Usage<'a>,
-    pub edges: Vec<Edges>,
+pub(super) struct CallChainFinder<'a> {
+    pub usage: InstructionFacts<'a>,
+    pub edges: Vec<ThreadCallGraph>,
     found: &'a TopDown,
-    phases: RefCell<FxHashMap<(usize, Site), Rc<Phases>>>,
-    searches: RefCell<FxHashMap<Policy, Rc<Search>>>,
+    phases: RefCell<FxHashMap<(usize, Site), Rc<ChildThreadPhases>>>,
+    searches: RefCell<FxHashMap<CallChainPolicy, Rc<CallChainSearch>>>,
 }
 
-impl<'a> Routes<'a> {
-    pub fn new(calls: Calls<'a>, found: &'a TopDown, observed: &Observed) -> Routes<'a> {
-        let usage = Usage::new(calls);
-        Routes {
-            edges: Edges::of_all(&usage, found, observed),
+impl<'a> CallChainFinder<'a> {
+    pub fn new(calls: CallSyncEffects<'a>, found: &'a TopDown, observed: &DynamicObservations) -> CallChainFinder<'a> {
+        let usage = InstructionFacts::new(calls);
+        CallChainFinder {
+            edges: ThreadCallGraph::build_for_all_roots(&usage, found, observed),
             usage,
             found,
             phases: RefCell::default(),
@@ -192,64 +206,76 @@ impl<'a> Routes<'a> {
     }
 
     /// The call chain to an instruction that holds the fewest locks. Ties go to a chain that is executed repeatedly.
-    pub fn to(&self, site: Site, policy: Policy) -> Option<Chain> {
+    pub fn best_chain_to(&self, site: Site, policy: CallChainPolicy) -> Option<CallChain> {
         let function = FunctionId::new(site.function);
         let is_start = self.edges[policy.root].starts.contains(&function);
-        if self.usage.is_failing(site, is_start) || !policy.lifecycle && self.is_lifecycle(site, policy.root) {
+        if self.usage.is_on_failure_path(site, is_start)
+            || !policy.lifecycle && self.is_setup_or_teardown(site, policy.root)
+        {
             return None;
         }
         let known = self.searches.borrow().get(&policy).cloned();
         let search = known.unwrap_or_else(|| {
-            let search = Rc::new(self.search(policy));
+            let search = Rc::new(self.search_call_chains(policy));
             self.searches.borrow_mut().insert(policy, Rc::clone(&search));
             search
         });
         let states = [(true, true), (false, true), (true, false), (false, false)];
-        let states = states.map(|(is_beside, repeats)| State {
+        let states = states.map(|(is_beside, repeats)| ChainSearchState {
             function,
             is_beside,
             repeats,
         });
-        let nodes = states.into_iter().filter(|state| search.is_beside(site, *state));
+        let nodes = states
+            .into_iter()
+            .filter(|state| search.is_child_running_at(site, *state));
         let nodes = nodes.filter_map(|state| Some((state, *search.nodes.get(&state)?)));
         let (state, node) = nodes.min_by_key(|(_, node)| node.locks)?;
-        Some(Chain {
+        Some(CallChain {
             search,
             state,
-            locks: node.locks.saturating_add(self.usage.locks(site)),
+            locks: node.locks.saturating_add(self.usage.max_locks_held_at(site)),
             length: node.length,
-            repeats: state.repeats || self.usage.is_in_service_loop(site),
+            repeats: state.repeats || self.usage.is_in_blocking_loop(site),
             callback: node.callback,
         })
     }
 
-    fn is_lifecycle(&self, site: Site, root: usize) -> bool {
+    fn is_setup_or_teardown(&self, site: Site, root: usize) -> bool {
         let root = &self.found.roots[root];
         let is_thread = root.kind == RootKind::Thread && self.usage.calls.subject.has_start;
         let is_start = is_thread && root.key.function.number() == site.function;
-        self.usage.is_lifecycle(site, is_start)
+        self.usage.is_setup_or_teardown(site, is_start)
     }
 
     /// Finds where the thread of `root` runs concurrently with the threads started at `creation`. The result is cached.
-    pub fn phases(&self, root: usize, creation: Site) -> Rc<Phases> {
-        let compute = || Rc::new(Phases::of(&self.usage.calls, &self.edges[root], creation));
+    pub fn child_thread_phases(&self, root: usize, creation: Site) -> Rc<ChildThreadPhases> {
+        let compute = || {
+            Rc::new(ChildThreadPhases::compute(
+                &self.usage.calls,
+                &self.edges[root],
+                creation,
+            ))
+        };
         Rc::clone(self.phases.borrow_mut().entry((root, creation)).or_insert_with(compute))
     }
 
-    fn search(&self, policy: Policy) -> Search {
+    fn search_call_chains(&self, policy: CallChainPolicy) -> CallChainSearch {
         let (usage, edges) = (&self.usage, &self.edges[policy.root]);
-        let phases = policy.beside.map(|creation| self.phases(policy.root, creation));
-        let mut search = Search {
+        let phases = policy
+            .beside
+            .map(|creation| self.child_thread_phases(policy.root, creation));
+        let mut search = CallChainSearch {
             phases,
             nodes: FxHashMap::default(),
         };
         let start = |function: &FunctionId| {
-            let state = State {
+            let state = ChainSearchState {
                 function: *function,
                 is_beside: policy.beside.is_none(),
                 repeats: self.found.roots[policy.root].key.start == Start::AnyTime,
             };
-            let node = Node {
+            let node = ChainSearchNode {
                 locks: 0,
                 length: 0,
                 from: None,
@@ -263,17 +289,17 @@ impl<'a> Routes<'a> {
                 continue;
             }
             search.nodes.insert(state, node);
-            for edge in edges.from(state.function) {
-                let is_event = edge.resolution == Resolution::Event;
-                let is_excluded = edge.resolution == Resolution::Field && !policy.dispatch
-                    || !policy.lifecycle && self.is_lifecycle(edge.site, policy.root);
-                let next = State {
+            for edge in edges.calls_from(state.function) {
+                let is_event = edge.resolution == CalleeResolution::Event;
+                let is_excluded = edge.resolution == CalleeResolution::Field && !policy.dispatch
+                    || !policy.lifecycle && self.is_setup_or_teardown(edge.site, policy.root);
+                let next = ChainSearchState {
                     function: edge.callee,
-                    is_beside: search.is_beside(edge.site, state),
-                    repeats: state.repeats || is_event || usage.is_in_service_loop(edge.site),
+                    is_beside: search.is_child_running_at(edge.site, state),
+                    repeats: state.repeats || is_event || usage.is_in_blocking_loop(edge.site),
                 };
-                let reached = Node {
-                    locks: node.locks.saturating_add(usage.locks(edge.site)),
+                let reached = ChainSearchNode {
+                    locks: node.locks.saturating_add(usage.max_locks_held_at(edge.site)),
                     length: node.length + 1,
                     from: Some((state, edge.site)),
                     callback: if is_event { Some(edge.callee) } else { node.callback },
@@ -287,9 +313,9 @@ impl<'a> Routes<'a> {
     }
 }
 
-impl Search {
-    fn is_beside(&self, site: Site, state: State) -> bool {
+impl CallChainSearch {
+    fn is_child_running_at(&self, site: Site, state: ChainSearchState) -> bool {
         let phases = self.phases.as_ref();
-        phases.is_none_or(|phases| phases.at(site).runs(state.is_beside))
+        phases.is_none_or(|phases| phases.phase_at(site).is_thread_running(state.is_beside))
     }
 }

@@ -13,7 +13,7 @@ pub(crate) fn digest(value: &impl Hash) -> u128 {
 #[derive(Default)]
 pub(crate) struct Wide(u64, u64);
 
-fn folded(a: u64, b: u64) -> u64 {
+fn folded_multiply(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     product as u64 ^ (product >> 64) as u64
 }
@@ -21,8 +21,8 @@ fn folded(a: u64, b: u64) -> u64 {
 impl Wide {
     /// The 128-bit digest of the input so far.
     pub(crate) fn wide(&self) -> u128 {
-        let high = folded(self.0 ^ 0xd6e8_feb8_6659_fd93, 0x9e37_79b9_7f4a_7c15);
-        let low = folded(self.1 ^ 0xca5a_8263_9512_1157, 0xc2b2_ae3d_27d4_eb4f);
+        let high = folded_multiply(self.0 ^ 0xd6e8_feb8_6659_fd93, 0x9e37_79b9_7f4a_7c15);
+        let low = folded_multiply(self.1 ^ 0xca5a_8263_9512_1157, 0xc2b2_ae3d_27d4_eb4f);
         u128::from(high) << 64 | u128::from(low)
     }
 }
@@ -57,11 +57,11 @@ impl Hasher for Wide {
     }
 
     fn write_u64(&mut self, n: u64) {
-        self.0 = folded(
+        self.0 = folded_multiply(
             self.0.rotate_left(29) ^ n ^ 0x2545_f491_4f6c_dd1d,
             0x9fb2_1c65_1e98_df25,
         );
-        self.1 = folded(
+        self.1 = folded_multiply(
             self.1 ^ n.rotate_left(32) ^ 0x6c62_272e_07bb_0142,
             0xe703_7ed1_a0b4_28db,
         ) ^ n;

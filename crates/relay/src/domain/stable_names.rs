@@ -20,27 +20,30 @@ pub(crate) trait Naming {
     fn number(&self, kind: Kind, name: u64) -> Option<u32>;
 }
 
-struct Table {
+struct StableNameTable {
     naming: Arc<dyn Naming>,
     names: Vec<u64>,
     indices: FxHashMap<u64, u32>,
 }
 
 thread_local! {
-    static TABLE: RefCell<Option<Table>> = const { RefCell::new(None) };
+    static CURRENT_NAME_TABLE: RefCell<Option<StableNameTable>> = const { RefCell::new(None) };
 }
 
 /// Runs `work`, which serialises or deserialises a value, with a name table that starts as `names`. Returns the result and the final table.
 pub(crate) fn with<T>(naming: Arc<dyn Naming>, names: Vec<u64>, work: impl FnOnce() -> T) -> (T, Vec<u64>) {
     let indices = FxHashMap::default();
-    TABLE.set(Some(Table { naming, names, indices }));
+    CURRENT_NAME_TABLE.set(Some(StableNameTable { naming, names, indices }));
     let result = work();
-    (result, TABLE.take().map(|table| table.names).unwrap_or_default())
+    (
+        result,
+        CURRENT_NAME_TABLE.take().map(|table| table.names).unwrap_or_default(),
+    )
 }
 
-fn write<S: Serializer>(kind: Kind, number: u32, to: S) -> Result<S::Ok, S::Error> {
-    let index = TABLE.with_borrow_mut(|table| {
-        let Table { naming, names, indices } = table.as_mut()?;
+fn serialize_as_stable_name<S: Serializer>(kind: Kind, number: u32, to: S) -> Result<S::Ok, S::Error> {
+    let index = CURRENT_NAME_TABLE.with_borrow_mut(|table| {
+        let StableNameTable { naming, names, indices } = table.as_mut()?;
         Some(*indices.entry(naming.name(kind, number)).or_insert_with_key(|name| {
             names.push(*name);
             names.len() as u32 - 1
@@ -49,9 +52,9 @@ fn write<S: Serializer>(kind: Kind, number: u32, to: S) -> Result<S::Ok, S::Erro
     index.ok_or_else(|| ser::Error::custom("no names"))?.serialize(to)
 }
 
-fn read<'de, D: Deserializer<'de>>(kind: Kind, from: D) -> Result<u32, D::Error> {
+fn deserialize_stable_name<'de, D: Deserializer<'de>>(kind: Kind, from: D) -> Result<u32, D::Error> {
     let index = u32::deserialize(from)? as usize;
-    let number = TABLE.with_borrow(|table| {
+    let number = CURRENT_NAME_TABLE.with_borrow(|table| {
         let table = table.as_ref()?;
         table.naming.number(kind, *table.names.get(index)?)
     });
@@ -63,22 +66,22 @@ macro_rules! named {
         $(#[$doc])*
         pub(crate) mod $module {
             pub(crate) fn serialize<S: serde::Serializer>(number: &u32, to: S) -> Result<S::Ok, S::Error> {
-                super::write(super::Kind::$kind, *number, to)
+                super::serialize_as_stable_name(super::Kind::$kind, *number, to)
             }
 
             pub(crate) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
-                super::read(super::Kind::$kind, from)
+                super::deserialize_stable_name(super::Kind::$kind, from)
             }
         }
     };
 }
 
 named! {
-    /// A symbol's number, written as its name.
+    /// Serde adapter that writes a symbol's number as a stable name, which stays the same when other files change.
     symbol_number, Symbol
 }
 named! {
-    /// A function's number, written as its name.
+    /// Serde adapter that writes a function's number as a stable name, which stays the same when other files change.
     function_number, Function
 }
 
@@ -91,18 +94,18 @@ pub(crate) mod creations {
     use std::collections::{BTreeMap, BTreeSet};
 
     #[derive(Serialize, Deserialize)]
-    struct Symbol(#[serde(with = "symbol_number")] u32);
+    struct StableSymbol(#[serde(with = "symbol_number")] u32);
 
-    type Creations = BTreeMap<Site, BTreeSet<SymbolId>>;
+    type StartFunctionsBySite = BTreeMap<Site, BTreeSet<SymbolId>>;
 
-    pub(crate) fn serialize<S: Serializer>(creations: &Creations, to: S) -> Result<S::Ok, S::Error> {
-        let symbols = |all: &BTreeSet<SymbolId>| all.iter().map(|s| Symbol(s.number())).collect::<Vec<_>>();
+    pub(crate) fn serialize<S: Serializer>(creations: &StartFunctionsBySite, to: S) -> Result<S::Ok, S::Error> {
+        let symbols = |all: &BTreeSet<SymbolId>| all.iter().map(|s| StableSymbol(s.number())).collect::<Vec<_>>();
         to.collect_seq(creations.iter().map(|(site, all)| (site, symbols(all))))
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Creations, D::Error> {
-        let all: Vec<(Site, Vec<Symbol>)> = Deserialize::deserialize(from)?;
-        let symbols = |all: Vec<Symbol>| all.into_iter().map(|s| SymbolId::new(s.0)).collect();
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<StartFunctionsBySite, D::Error> {
+        let all: Vec<(Site, Vec<StableSymbol>)> = Deserialize::deserialize(from)?;
+        let symbols = |all: Vec<StableSymbol>| all.into_iter().map(|s| SymbolId::new(s.0)).collect();
         Ok(all.into_iter().map(|(site, all)| (site, symbols(all))).collect())
     }
 }

@@ -5,26 +5,26 @@ use crate::domain::access_path::Site;
 use crate::domain::guard::GuardName;
 use deadheat_ir::FunctionId;
 
-/// The assessment of a warning.
+/// Whether a static race warning is probably a real race, with the evidence for it or the reason for doubt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Confidence {
     /// The warning was not assessed: another pair represents its variable or field, or it has no known variable or field.
     #[default]
     Unassessed,
-    /// The warning is the best pair of a variable or field that has no confident pair.
-    Doubted(Doubt),
+    /// The warning is the highest-ranked pair of accesses to its variable or field, but no pair there is probably a real race.
+    Doubted(LowConfidenceReason),
     /// The warning is probably a real race.
-    Confident(Evidence),
+    Confident(RaceEvidence),
 }
 
 /// The evidence that a warning is a real race.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Evidence {
-    /// A hunt proved a race between the two lines.
+pub enum RaceEvidence {
+    /// Real runs of the program (a hunt) proved a race between the two source lines.
     Proven,
     /// The source declares this lock for the variable or field, and one of the two accesses does not hold it.
     Declared(String),
-    /// Other accesses hold a lock that one side does not hold.
+    /// Other accesses to the variable or field hold a lock that one of the two racing accesses does not hold.
     Outlier(Box<LockingRule>),
     /// The variable is volatile, or a loop polls it, while another thread writes it.
     Polled,
@@ -36,17 +36,17 @@ pub enum Evidence {
     SignalHandler,
 }
 
-impl Evidence {
-    /// The sort key of confident warnings. Those with higher values are listed first.
-    pub(crate) fn strength(&self) -> u8 {
+impl RaceEvidence {
+    /// How strong this evidence of a race is, as a sort key. Warnings with higher values are listed first.
+    pub(crate) fn strength_rank(&self) -> u8 {
         match self {
-            Evidence::Proven => 6,
-            Evidence::Declared(_) => 5,
-            Evidence::Outlier(_) => 4,
-            Evidence::SeveralWriters => 3,
-            Evidence::Polled => 2,
-            Evidence::Unordered => 1,
-            Evidence::SignalHandler => 0,
+            RaceEvidence::Proven => 6,
+            RaceEvidence::Declared(_) => 5,
+            RaceEvidence::Outlier(_) => 4,
+            RaceEvidence::SeveralWriters => 3,
+            RaceEvidence::Polled => 2,
+            RaceEvidence::Unordered => 1,
+            RaceEvidence::SignalHandler => 0,
         }
     }
 }
@@ -66,9 +66,10 @@ pub struct LockingRule {
     pub counts_writes: bool,
 }
 
-/// Why a pair of accesses is not a confident warning. A later variant applies only to a pair that passed the checks of the earlier ones.
+/// Why a pair of accesses does not count as a probably real race. A later variant applies only to a pair that passed the checks of the
+/// earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Doubt {
+pub enum LowConfidenceReason {
     /// No locking rule or usage pattern suggests a race.
     NoEvidence,
     /// An access is reached only through an unresolved indirect call, a failure path, initialisation or teardown, or the race is marked as
@@ -78,7 +79,7 @@ pub enum Doubt {
     SignalHandler,
     /// The two threads may never run together.
     Threads,
-    /// A lock that the analysis cannot match may protect both sides.
+    /// A lock that the analysis cannot identify may protect both accesses.
     Locks,
     /// One access happens before the other thread is created, or after a join.
     Phase,
@@ -86,7 +87,7 @@ pub enum Doubt {
     Ownership,
     /// A flag, queue or condition variable may order the accesses.
     HandOff,
-    /// A hunt tested the hand-off between the two lines, and the accesses stayed ordered.
+    /// Real runs (a hunt) tried to reverse the synchronisation that passes the data between the two lines, and the accesses stayed ordered.
     Tested,
 }
 

@@ -31,17 +31,17 @@ pub fn held(subject: &Subject<'_>, class: &ClassKey, site: Site) -> Vec<(String,
     };
     let guards = class.guards.iter().filter(|guard| !has_better_name(&guard.name));
     let mut names: Vec<_> = guards
-        .map(|guard| (name(subject, &guard.name, class, site), guard.mode))
+        .map(|guard| (source_name_of_lock(subject, &guard.name, class, site), guard.mode))
         .collect();
     names.dedup();
     names
 }
 
 /// The name of one lock of an access: `list_lock`, `conn->lock`.
-pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Site) -> String {
+pub fn source_name_of_lock(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Site) -> String {
     let steps = match lock {
         GuardName::Absolute(lock) | GuardName::SomeOf(lock) | GuardName::Element(lock, _) => {
-            return tidy(naming::lock(subject, lock));
+            return simplify_lock_name(naming::lock(subject, lock));
         }
         GuardName::Relative(steps) => steps,
     };
@@ -54,11 +54,14 @@ pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Sit
         let mut lock = data.clone().plus(distance);
         lock.steps
             .extend(steps[1..].iter().filter(|step| **step != Step::at(0)).cloned());
-        return tidy(naming::lock(subject, &lock));
+        return simplify_lock_name(naming::lock(subject, &lock));
     }
-    let member =
-        |(structure, position): (StructId, i64)| member(subject.module, structure, position.checked_add(distance)?);
-    let named = enclosing(subject.module, class, site).into_iter().find_map(member);
+    let member = |(structure, position): (StructId, i64)| {
+        member_name_at_offset(subject.module, structure, position.checked_add(distance)?)
+    };
+    let named = enclosing_structs(subject.module, class, site)
+        .into_iter()
+        .find_map(member);
     named.unwrap_or_else(|| match distance < 0 {
         true => format!("{} bytes before the data", distance.unsigned_abs()),
         false => format!("{distance} bytes after the data"),
@@ -66,13 +69,13 @@ pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Sit
 }
 
 /// Simplifies a lock's name. A lock behind a pointer is named by the pointer: `locks[…]` for `locks->[…]+0`.
-fn tidy(name: String) -> String {
+fn simplify_lock_name(name: String) -> String {
     let name = name.replace("->[…]", "[…]");
     name.trim_end_matches("+0").trim_end_matches("->").into()
 }
 
 /// The structs that contain the accessed field, innermost first, each with the field's position in it.
-fn enclosing(module: &Module, class: &ClassKey, site: Site) -> Vec<(StructId, i64)> {
+fn enclosing_structs(module: &Module, class: &ClassKey, site: Site) -> Vec<(StructId, i64)> {
     let mut found = Vec::from_iter(class.tag.map(|tag| (module[tag].structure, module[tag].offset as i64)));
     let body = &module.functions[site.function as usize];
     let (Operation::Load { mut address, .. } | Operation::Store { mut address, .. }) =
@@ -97,7 +100,7 @@ fn enclosing(module: &Module, class: &ClassKey, site: Site) -> Vec<(StructId, i6
 }
 
 /// The name of the struct member at an offset, such as `conn->lock`.
-fn member(module: &Module, structure: StructId, offset: i64) -> Option<String> {
+fn member_name_at_offset(module: &Module, structure: StructId, offset: i64) -> Option<String> {
     let layout = &module[structure];
     let offset = u64::try_from(offset).ok().filter(|offset| *offset < layout.size)?;
     let field = layout.fields.iter().rfind(|field| field.offset <= offset)?;

@@ -6,7 +6,7 @@ use crate::domain::access_path::Root;
 use crate::warnings::warning::object_of;
 use deadheat_ir::{Module, StructId, SymbolId, SymbolKind};
 
-/// A variable or field. The elements of an array are one place.
+/// The variable or struct field that an access goes to, by which warnings are grouped. All elements of an array count as one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Place {
     /// A global variable, and the offset of the member if it is a struct.
@@ -16,8 +16,8 @@ pub enum Place {
 }
 
 impl Place {
-    /// The variable or field that a class of accesses goes to, if it is known.
-    pub fn of(module: &Module, class: &ClassKey) -> Option<Place> {
+    /// The variable or field that a class of accesses (those with the same address, thread and locks) goes to, if it is known.
+    pub fn of_access_class(module: &Module, class: &ClassKey) -> Option<Place> {
         let Some(Root::Global(number)) = object_of(class) else {
             return class.route.map(Place::Field);
         };
@@ -25,14 +25,14 @@ impl Place {
             return None;
         };
         let offset = class.path.as_ref()?.last().offset;
-        let member = structure.map_or(0, |structure| member_start(module, structure, offset));
+        let member = structure.map_or(0, |structure| containing_member_offset(module, structure, offset));
         Some(Place::Variable(SymbolId::new(number), member))
     }
 
     /// The variable or field that a pair of accesses goes to. If one access covers a whole struct, the other determines the member.
     pub fn of_pair(module: &Module, mut sides: [&ClassKey; 2]) -> Option<Place> {
         sides.sort_by_key(|class| class.size);
-        let places = sides.map(|class| Place::of(module, class));
+        let places = sides.map(|class| Place::of_access_class(module, class));
         let variable = places
             .iter()
             .flatten()
@@ -43,12 +43,12 @@ impl Place {
 }
 
 /// The offset of the innermost member that contains a byte of a struct, or of an array of structs.
-fn member_start(module: &Module, structure: StructId, offset: i64) -> u64 {
+fn containing_member_offset(module: &Module, structure: StructId, offset: i64) -> u64 {
     let layout = &module[structure];
     let inside = offset.rem_euclid(layout.size.max(1) as i64) as u64;
     let Some(field) = layout.fields.iter().rfind(|field| field.offset <= inside) else {
         return 0;
     };
-    let nested = |nested| member_start(module, nested, (inside - field.offset) as i64);
+    let nested = |nested| containing_member_offset(module, nested, (inside - field.offset) as i64);
     field.offset + field.nested.map_or(0, nested)
 }

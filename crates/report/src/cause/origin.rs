@@ -1,8 +1,8 @@
-//! The origin of one entry: stable names for the statements that it blames.
+//! The origin of a finding: names for the statements that the finding is attributed to, which stay the same when other code is edited.
 
-use super::statement::Statement;
+use super::statement::SourceStatement;
 use crate::finding::{Access, Finding, Frame, Lock, Object, Origin, Site};
-use crate::frame::{is_same_place, user_frame};
+use crate::frame::{is_same_line_and_column, user_frame};
 use crate::location::synchronising_frame;
 use crate::object_name::Name;
 use crate::schema;
@@ -12,21 +12,21 @@ use std::collections::BTreeSet;
 
 /// The version of the rules that attribute a failure to statements. Raise it when the same failure may be attributed to other statements
 /// than before.
-const REVISION: u32 = 2;
+const ATTRIBUTION_RULES_VERSION: u32 = 2;
 
 impl Site {
-    /// Creates the site of a statement that accesses the variable with this member path. `name` is stored as the variable's name, unless
-    /// the statement's text already mentions a part of the path.
+    /// Creates the stable identifier (site) of a statement that accesses the variable with this member path. `name` is stored as the
+    /// variable's name, unless the statement's text already mentions a part of the path.
     fn new(frame: &Frame, path: &[&str], name: Option<&str>, sources: &mut Sources) -> Site {
-        let statement = Statement::at(frame, sources);
-        let is_named = path.iter().any(|part| statement.mentions(part));
+        let statement = SourceStatement::from_frame(frame, sources);
+        let is_named = path.iter().any(|part| statement.mentions_identifier(part));
         Site {
             key: statement.key,
             variable: name.filter(|_| !is_named).map(String::from),
         }
     }
 
-    pub(super) fn hash(&self) -> String {
+    pub(super) fn hash_of_site_and_variable(&self) -> String {
         hash([&self.key, self.variable.as_deref().unwrap_or_default()])
     }
 
@@ -34,7 +34,7 @@ impl Site {
         matches!((&self.variable, &other.variable), (Some(a), Some(b)) if a != b)
     }
 
-    pub(crate) fn matches(&self, other: &Site) -> bool {
+    pub(crate) fn is_same_site(&self, other: &Site) -> bool {
         self.key == other.key && !self.has_other_variable(other)
     }
 }
@@ -43,15 +43,15 @@ impl Origin {
     /// Computes the origin (stable names of the blamed statements) of a finding that this [`command`] showed. Reads the source files.
     pub fn of(finding: &Finding, command: Option<&str>, sources: &mut Sources) -> Origin {
         let mut origin = match finding.accesses.is_empty() {
-            true => Origin::of_failure(finding, command.unwrap_or_default(), sources),
-            false => Origin::of_race(finding, sources),
+            true => Origin::from_failure(finding, command.unwrap_or_default(), sources),
+            false => Origin::from_race(finding, sources),
         };
-        origin.revision = REVISION;
+        origin.revision = ATTRIBUTION_RULES_VERSION;
         origin.commands.extend(command.map(String::from));
         origin
     }
 
-    fn of_race(finding: &Finding, sources: &mut Sources) -> Origin {
+    fn from_race(finding: &Finding, sources: &mut Sources) -> Origin {
         let path = finding.object.as_ref().map(variable_path).unwrap_or_default();
         let is_global = finding.object.as_ref().is_some_and(|object| object.kind == "global");
         let site = |(access, frame): (&Access, Frame)| {
@@ -62,11 +62,11 @@ impl Origin {
             };
             Site::new(&frame, &path, name.copied(), sources)
         };
-        let sites: Vec<Site> = blamed(finding).into_iter().map(site).collect();
+        let sites: Vec<Site> = blamed_statements(finding).into_iter().map(site).collect();
         Origin {
             key: sites
                 .iter()
-                .map(Site::hash)
+                .map(Site::hash_of_site_and_variable)
                 .min()
                 .unwrap_or(finding.fingerprint.clone()),
             sites,
@@ -74,7 +74,7 @@ impl Origin {
         }
     }
 
-    fn of_failure(finding: &Finding, command: &str, sources: &mut Sources) -> Origin {
+    fn from_failure(finding: &Finding, command: &str, sources: &mut Sources) -> Origin {
         let mut origin = Origin::default();
         // Other scenarios and schedules show the same violation at other statements.
         if let Some((scenario, violation)) = finding.scenario.as_ref().and_then(|own| Some((own, own.violation?))) {
@@ -86,7 +86,9 @@ impl Origin {
         let class = if let Some(misuse) = &finding.misuse {
             let frame = synchronising_frame(&misuse.stack).or(synchronising_frame(&misuse.taken));
             let name = misuse.object.as_ref().map(|lock| &lock.name);
-            origin.sites.extend(frame.map(|frame| lock_site(frame, name, sources)));
+            origin
+                .sites
+                .extend(frame.map(|frame| site_of_lock_call(frame, name, sources)));
             schema::name(&misuse.kind)
         } else if let Some(block) = &finding.freed {
             origin
@@ -99,8 +101,13 @@ impl Origin {
             "blocked".into()
         } else if !finding.threads.is_empty() {
             let blocked = finding.blocked_threads().into_iter();
-            let sites =
-                blocked.filter_map(|t| Some(lock_site(synchronising_frame(&t.stack)?, t.wants.name(), sources)));
+            let sites = blocked.filter_map(|t| {
+                Some(site_of_lock_call(
+                    synchronising_frame(&t.stack)?,
+                    t.wants.name(),
+                    sources,
+                ))
+            });
             origin.sites.extend(sites.collect::<BTreeSet<_>>());
             "blocked".into()
         } else {
@@ -109,13 +116,13 @@ impl Origin {
             let place = end.as_ref().map_or("", |site| &site.key);
             let how = hash([&harm.unwrap_or_default(), place]);
             origin.failure = Some(hash([&how, command]));
-            if let Some(site) = plain(sole_statement(finding)) {
+            if let Some(site) = plain(self_racing_statement(finding)) {
                 // The key of a race at that statement, which another hunt may prove instead.
-                origin.key = site.hash();
+                origin.key = site.hash_of_site_and_variable();
                 origin.sites.push(site);
                 return origin;
             }
-            if let Some(gap) = plain(finding.atomicity_gap()) {
+            if let Some(gap) = plain(finding.frame_where_preempted_thread_resumes()) {
                 origin.sites.push(gap);
                 "atomicity".into()
             } else {
@@ -130,7 +137,7 @@ impl Origin {
             }
         };
         if !origin.sites.is_empty() {
-            let sites: BTreeSet<String> = origin.sites.iter().map(Site::hash).collect();
+            let sites: BTreeSet<String> = origin.sites.iter().map(Site::hash_of_site_and_variable).collect();
             origin.key = hash(sites.iter().chain([&class]));
         } else if origin.key.is_empty() {
             origin.key = hash([&finding.fingerprint, command]);
@@ -146,21 +153,22 @@ impl Origin {
     }
 
     pub(super) fn shares_site(&self, other: &Origin) -> bool {
-        self.sites.iter().any(|a| other.sites.iter().any(|b| a.matches(b)))
+        self.sites.iter().any(|a| other.sites.iter().any(|b| a.is_same_site(b)))
     }
 }
 
-/// The single statement that both decides a failure and fails itself, as an unlocked `push_back` does.
-fn sole_statement(failure: &Finding) -> Option<&Frame> {
+/// The statement at which a run fails, if the steps whose order decides the failure are all at that same statement, as with an unlocked
+/// `push_back`.
+fn self_racing_statement(failure: &Finding) -> Option<&Frame> {
     let end = user_frame(&failure.ended_at.as_ref()?.stack)?;
     let swapped = failure.swapped_stacks();
-    let is_there = |stack: &&[Frame]| user_frame(stack).is_some_and(|frame| is_same_place(frame, end));
+    let is_there = |stack: &&[Frame]| user_frame(stack).is_some_and(|frame| is_same_line_and_column(frame, end));
     (!swapped.is_empty() && swapped.iter().all(is_there)).then_some(end)
 }
 
-/// The site of a call on the lock with this name.
-fn lock_site(frame: &Frame, name: Option<&Name>, sources: &mut Sources) -> Site {
-    let path = members(name.and_then(Name::variable).unwrap_or_default());
+/// The stable identifier (site) of the statement at `frame`, which makes a call on the lock with this name.
+fn site_of_lock_call(frame: &Frame, name: Option<&Name>, sources: &mut Sources) -> Site {
+    let path = split_member_path(name.and_then(Name::variable_name).unwrap_or_default());
     // The members of a lock depend on its implementation, and the names of its owners on the test.
     let name = path.first().filter(|_| path.len() == 1);
     Site::new(frame, &path, name.copied(), sources)
@@ -192,8 +200,9 @@ pub(super) fn unlocked_and_locked(race: &Finding) -> Option<(&Access, &Access)> 
     }
 }
 
-/// The statements that a race blames. If only one access holds a lock, the other is blamed, outside of the helpers that both call.
-pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
+/// The statements that a race is attributed to. If only one access holds a lock, this is only the other access, at its first frame outside
+/// the helper functions that both call.
+pub(super) fn blamed_statements(race: &Finding) -> Vec<(&Access, Frame)> {
     let Some((unlocked, locked)) = unlocked_and_locked(race) else {
         let innermost = |access| Some((access, Access::user_frames(access).into_iter().next()?));
         return race.accesses.iter().filter_map(innermost).collect();
@@ -202,7 +211,7 @@ pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
     let shared = frames
         .iter()
         .zip(&others)
-        .take_while(|(a, b)| is_same_place(a, b))
+        .take_while(|(a, b)| is_same_line_and_column(a, b))
         .count();
     let frame = frames.get(shared).or(frames.first());
     frame.map(|frame| (unlocked, frame.clone())).into_iter().collect()
@@ -211,10 +220,10 @@ pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
 /// The name of an object's variable followed by its members, without array indices and without libstdc++'s internal members.
 pub(super) fn variable_path(object: &Object) -> Vec<&str> {
     let is_variable = !matches!(object.kind.as_str(), "descriptor" | "mapping");
-    members(object.name.as_deref().filter(|_| is_variable).unwrap_or_default())
+    split_member_path(object.name.as_deref().filter(|_| is_variable).unwrap_or_default())
 }
 
-fn members(name: &str) -> Vec<&str> {
+fn split_member_path(name: &str) -> Vec<&str> {
     let parts = name.split('.').take_while(|part| !part.starts_with("_M_"));
     let parts = parts.filter_map(|part| part.split('[').next()?.rsplit("::").next());
     parts.filter(|part| !part.is_empty()).collect()
@@ -222,7 +231,7 @@ fn members(name: &str) -> Vec<&str> {
 
 /// A name for a lock that is the same in every run.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum LockName {
+pub(super) enum StableLockName {
     /// The lock is in a variable, and this is the last member of its name.
     Member(String),
     /// The lock is in a heap block: its offset in the block, and the block's size.
@@ -231,17 +240,19 @@ pub(super) enum LockName {
     Unknown,
 }
 
-impl LockName {
-    pub(super) fn of(lock: &Lock) -> LockName {
+impl StableLockName {
+    pub(super) fn from_lock(lock: &Lock) -> StableLockName {
         match &lock.name {
-            Name::Variable(path) => LockName::Member(members(path).last().copied().unwrap_or_default().into()),
-            Name::Address(_, Some(block)) => LockName::InBlock(block.offset, block.size),
-            _ => LockName::Unknown,
+            Name::Variable(path) => {
+                StableLockName::Member(split_member_path(path).last().copied().unwrap_or_default().into())
+            }
+            Name::Address(_, Some(block)) => StableLockName::InBlock(block.offset, block.size),
+            _ => StableLockName::Unknown,
         }
     }
 
-    pub(super) fn may_be(&self, other: &LockName) -> bool {
-        use LockName::{InBlock, Unknown};
+    pub(super) fn may_be_same_lock(&self, other: &StableLockName) -> bool {
+        use StableLockName::{InBlock, Unknown};
         self == other || matches!((self, other), (InBlock(..), Unknown) | (Unknown, InBlock(..)))
     }
 }

@@ -7,40 +7,40 @@ use crate::finding::Frame;
 use crate::source::Sources;
 use crate::text::hash;
 
-/// A statement of the user's code.
-pub(super) struct Statement {
+/// A statement of the user's code, identified by its function and source text, so that edits elsewhere do not change its key.
+pub(super) struct SourceStatement {
     /// A hash that identifies the statement, and stays the same when the code around it is edited.
     pub key: String,
     /// The statement's source text without comments; empty if the source is not available.
     text: String,
 }
 
-impl Statement {
-    pub fn at(frame: &Frame, sources: &mut Sources) -> Statement {
-        let function = frame.bare_function();
+impl SourceStatement {
+    pub fn from_frame(frame: &Frame, sources: &mut Sources) -> SourceStatement {
+        let function = frame.bare_function_name();
         let lines = sources.lines(&frame.directory, &frame.file).unwrap_or_default();
         let (text, position) = match lines.get(..frame.line as usize).and_then(<[String]>::split_last) {
-            Some((line, above)) => in_source(line, above, frame.column, &function),
+            Some((line, above)) => statement_text_and_position(line, above, frame.column, &function),
             None => (String::new(), format!("line {}:{}", frame.line, frame.column)),
         };
         let key = hash([frame.file_name(), &function, &without_spaces(&text), &position]);
-        Statement { key, text }
+        SourceStatement { key, text }
     }
 
     /// Whether the statement's text contains this identifier.
-    pub fn mentions(&self, name: &str) -> bool {
+    pub fn mentions_identifier(&self, name: &str) -> bool {
         has_word(&self.text, name)
     }
 }
 
 /// Returns the text of the statement at a column, and a position string: the column's offset in the statement, and the number of identical
 /// statements before it in the function.
-fn in_source(line: &str, above: &[String], column: u32, function: &str) -> (String, String) {
-    const SEPARATORS: [char; 3] = [';', '{', '}'];
+fn statement_text_and_position(line: &str, above: &[String], column: u32, function: &str) -> (String, String) {
+    const STATEMENT_SEPARATORS: [char; 3] = [';', '{', '}'];
     let split = line.floor_char_boundary(column.saturating_sub(1) as usize);
     let (before, after) = (without_comments(&line[..split]), without_comments(&line[split..]));
-    let (earlier, head) = before.rsplit_once(SEPARATORS).unwrap_or(("", &before));
-    let text = format!("{head}{}", after.split(SEPARATORS).next().unwrap_or_default());
+    let (earlier, head) = before.rsplit_once(STATEMENT_SEPARATORS).unwrap_or(("", &before));
+    let text = format!("{head}{}", after.split(STATEMENT_SEPARATORS).next().unwrap_or_default());
     let name = function
         .rsplit("::")
         .find(|part| *part != "operator")
@@ -48,7 +48,10 @@ fn in_source(line: &str, above: &[String], column: u32, function: &str) -> (Stri
     let wanted = without_spaces(&text);
     let mut equal = 0;
     for code in std::iter::once(earlier.to_string()).chain(above.iter().rev().map(|line| without_comments(line))) {
-        equal += code.split(SEPARATORS).filter(|s| without_spaces(s) == wanted).count();
+        equal += code
+            .split(STATEMENT_SEPARATORS)
+            .filter(|s| without_spaces(s) == wanted)
+            .count();
         // The function's head, or the end of the one before it.
         if has_word(&code, name) || code.starts_with('}') {
             break;
@@ -87,7 +90,7 @@ mod tests {
         let line = lines.iter().position(|line| line.contains('@')).unwrap();
         let column = lines[line].find('@').unwrap();
         lines[line].remove(column);
-        let (text, position) = in_source(&lines[line], &lines[..line], column as u32 + 1, "work");
+        let (text, position) = statement_text_and_position(&lines[line], &lines[..line], column as u32 + 1, "work");
         (without_spaces(&text), position)
     }
 

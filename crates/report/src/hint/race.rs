@@ -1,56 +1,61 @@
 //! Advice for a data race.
 
-use super::{Hint, observed, tested, untested};
+use super::{FixHint, observation_hint, tested_advice, untested_advice};
 use crate::call::{Call, Effect, is_statement};
 use crate::finding::{Access, ChannelAtomics, Event, Finding, Frame, Lock, LockRemedy};
-use crate::frame::is_same_place;
+use crate::frame::is_same_line_and_column;
 use crate::text::who;
 use crate::{dependency, weak, words};
 use deadheat_model::{AccessKind, Verdict};
 use std::collections::BTreeSet;
 
-fn place(access: &Access) -> String {
+fn access_location(access: &Access) -> String {
     let frames = access.user_frames();
     frames.first().map_or_else(|| access.place(), Frame::place)
 }
 
-fn is_in_crate(access: &Access) -> bool {
-    dependency::statement_in_crate(&access.stack).is_some()
+fn is_in_dependency_crate(access: &Access) -> bool {
+    dependency::statement_in_dependency_crate(&access.stack).is_some()
 }
 
 /// The general hint for a data race: a suggested fix, or an observation about its cause.
-pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Hint {
-    if let [Some(frame), Some(_)] = [first, second].map(|access| dependency::statement_in_crate(&access.stack)) {
-        let function = dependency::function(frame);
-        return observed(format!(
+pub(super) fn general_race_hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> FixHint {
+    if let [Some(frame), Some(_)] =
+        [first, second].map(|access| dependency::statement_in_dependency_crate(&access.stack))
+    {
+        let function = dependency::function_with_crate(frame);
+        return observation_hint(format!(
             "the race is inside {function}; unless unsafe code of yours shares the object, the bug is in that crate"
         ));
     }
     // A mutex would not help: the call may block, or come after the `close`.
     if crate::words::is_on_descriptor(finding) {
-        return observed(
+        return observation_hint(
             "one thread closes the descriptor while another still uses it, so that call may fail or reach another file"
                 .into(),
         );
     }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
-    if let Some(hint) = lifetime(first, second) {
+    if let Some(hint) = lifetime_race_hint(first, second) {
         return hint;
     }
     let pairs = [(first, second), (second, first)];
     if first.function.contains(".omp") || first.function.contains("._omp_fn") {
-        return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
+        return untested_advice(
+            "the threads of the region share this memory; use a reduction, private, atomic or critical",
+        );
     }
-    if is_in_crate(first) || is_in_crate(second) {
-        return observed("nothing orders the two accesses, and one of them is inside a dependency".into());
+    if is_in_dependency_crate(first) || is_in_dependency_crate(second) {
+        return observation_hint("nothing orders the two accesses, and one of them is inside a dependency".into());
     }
     let is_direct = [first, second]
         .iter()
         .all(|access| access.is_direct() && access.call.is_none());
-    let explains = |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_split_in_trace(finding, places));
-    if let Some([read, write]) = split_update(finding, others).filter(explains) {
-        return untested(format!(
+    let explains =
+        |places: &[String; 2]| is_direct && (finding.harm.is_none() || is_update_interleaved(finding, places));
+    if let Some([read, write]) = read_then_write_locations(finding, others).filter(explains) {
+        return untested_advice(format!(
             "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
              mutex across both"
         ));
@@ -59,26 +64,27 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
     let has_read = pairs.iter().any(|(one, _)| one.kind == AccessKind::Read);
     if let Some(early) = early.filter(|_| (is_direct || has_read) && failing.is_some_and(|order| !order.torn)) {
         let late = if early == first { second } else { first };
-        let [early, late] = [early, late].map(|access| format!("{} at {}", who(access.thread.number), place(access)));
+        let [early, late] =
+            [early, late].map(|access| format!("{} at {}", who(access.thread.number), access_location(access)));
         if !is_direct {
-            return observed(format!(
+            return observation_hint(format!(
                 "this run fails because {early} comes before {late}, and nothing orders them"
             ));
         }
-        return observed(format!(
+        return observation_hint(format!(
             "this run fails because {early} comes before {late}, so making both accesses atomic is not enough"
         ));
     }
     if let Some((_, plain)) = pairs.iter().find(|(one, other)| one.atomic && !other.atomic) {
         // A library's plain access, such as that of a constructor or of `memset`, cannot be made atomic.
         return match plain.is_direct() {
-            true => untested(format!(
+            true => untested_advice(format!(
                 "the other access is atomic; make the one at {} atomic too",
-                place(plain)
+                access_location(plain)
             )),
-            false => observed(format!(
+            false => observation_hint(format!(
                 "the call at {} accesses an atomic as plain memory while another thread uses it",
-                place(plain)
+                access_location(plain)
             )),
         };
     }
@@ -88,9 +94,9 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
             .into_iter()
             .flat_map(|access| access.user_frames().into_iter().skip(1)),
     );
-    let is_caller = |access: &Access| callers.iter().any(|caller| caller.place() == place(access));
-    if let Some(places) = further_places(finding, others, is_caller) {
-        return observed(format!(
+    let is_caller = |access: &Access| callers.iter().any(|caller| caller.place() == access_location(access));
+    if let Some(places) = other_locations_to_fix(finding, others, is_caller) {
+        return observation_hint(format!(
             "nothing orders the two accesses, and the call at {places} that leads to them races too"
         ));
     }
@@ -102,14 +108,14 @@ pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &
         false => "hold one mutex around both calls",
     };
     let text = format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other");
-    let further = further_places(finding, others, |_| true).map(|places| format!("; do the same at {places}"));
-    untested(text + &further.unwrap_or_default())
+    let further = other_locations_to_fix(finding, others, |_| true).map(|places| format!("; do the same at {places}"));
+    untested_advice(text + &further.unwrap_or_default())
 }
 
 /// Lists the source locations of further racing accesses in `others` that satisfy `test` and need a change too. Data that is only passed on
 /// through another race needs none.
-fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> Option<String> {
-    const MAX_PLACES: usize = 3;
+fn other_locations_to_fix(main: &Finding, others: &[&Finding], test: impl Fn(&Access) -> bool) -> Option<String> {
+    const MAX_LISTED_LOCATIONS: usize = 3;
     let line = |access: &Access| {
         access
             .user_frames()
@@ -123,23 +129,27 @@ fn further_places(main: &Finding, others: &[&Finding], test: impl Fn(&Access) ->
     let accesses = races
         .flat_map(|entry| &entry.accesses)
         .filter(|access| access.kind != AccessKind::Free && test(access));
-    let places = Vec::from_iter(accesses.filter(|access| known.insert(line(access))).map(place));
+    let places = Vec::from_iter(
+        accesses
+            .filter(|access| known.insert(line(access)))
+            .map(access_location),
+    );
     match places.len() {
         0 => None,
-        1..=MAX_PLACES => Some(places.join(", ")),
+        1..=MAX_LISTED_LOCATIONS => Some(places.join(", ")),
         all => Some(format!(
             "{} and {} more",
-            places[..MAX_PLACES].join(", "),
-            all - MAX_PLACES
+            places[..MAX_LISTED_LOCATIONS].join(", "),
+            all - MAX_LISTED_LOCATIONS
         )),
     }
 }
 
 /// The hint for a race whose accesses are never simultaneous, because the second waits for an atomic whose memory ordering is too weak to
 /// order them.
-pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
+pub(super) fn weak_ordering_hint(atomics: &ChannelAtomics) -> Option<FixHint> {
     let at = |stack| {
-        weak::statement(stack)
+        weak::frame_specifying_ordering(stack)
             .filter(|frame| !frame.of_system())
             .map(Frame::place)
     };
@@ -155,14 +165,14 @@ pub(super) fn weak_ordering(atomics: &ChannelAtomics) -> Option<Hint> {
     let store = store.map_or("a release store".into(), |place| format!("the atomic store at {place}"));
     let text = format!("the data passes from {store} to the atomic load at {load}, which do not synchronise");
     Some(match atomics.is_only {
-        true => untested(format!("{text}; {change}")),
-        false => observed(text),
+        true => untested_advice(format!("{text}; {change}")),
+        false => observation_hint(text),
     })
 }
 
-/// The source locations of a read and a later write of one variable in one function. `None` if an entry has any other access to the
-/// variable, since one mutex across the two would then not be enough.
-fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
+/// The source locations of a read and a later write of one variable in one function, which together form a non-atomic update. `None` if one
+/// of the findings has any other access to the variable, since one mutex across the two would then not be enough.
+fn read_then_write_locations(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let entries = others
         .iter()
         .copied()
@@ -171,26 +181,27 @@ fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
     let accesses = Vec::from_iter(entries.iter().flat_map(|entry| &entry.accesses));
     // If only one thread makes the write, the read may be in another branch.
     let is_shared = |write: &Access| {
-        let is_there = |access: &Access| place(access) == place(write);
+        let is_there = |access: &Access| access_location(access) == access_location(write);
         entries
             .iter()
             .any(|entry| entry.accesses.iter().filter(|access| is_there(access)).count() == 2)
     };
     let of_kind = |kind| accesses.iter().filter(move |access| access.kind == kind);
     let update = |read: &Access, write: &Access| {
-        let covers = |access: &Access| [place(read), place(write)].contains(&place(access));
+        let covers =
+            |access: &Access| [access_location(read), access_location(write)].contains(&access_location(access));
         let [from, to] = [read, write].map(|access| access.user_frames().into_iter().next());
         let (from, to) = (from?, to?);
-        let is_update = from.function == to.function && from.line <= to.line && !is_same_place(&from, &to);
+        let is_update = from.function == to.function && from.line <= to.line && !is_same_line_and_column(&from, &to);
         (is_update && is_shared(write) && accesses.iter().copied().all(covers)).then(|| [from.place(), to.place()])
     };
     of_kind(AccessKind::Read).find_map(|read| of_kind(AccessKind::Write).find_map(|write| update(read, write)))
 }
 
 /// Whether the failing run has a step of another thread between one thread's steps at the locations `read` and `write`.
-fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
+fn is_update_interleaved(finding: &Finding, [read, write]: &[String; 2]) -> bool {
     let is_at = |event: &Event, place: &str| event.stack.iter().chain(&event.at).any(|frame| frame.place() == place);
-    let events = finding.events();
+    let events = finding.trace_events();
     let is_split = |(at, first): (usize, &Event)| {
         let later = &events[at + 1..];
         let own = |event: &Event| event.thread == first.thread && event.effect != Some(Effect::Preempted);
@@ -205,20 +216,20 @@ fn is_split_in_trace(finding: &Finding, [read, write]: &[String; 2]) -> bool {
 
 /// The hint for a race with the end or the start of an object's lifetime. It gives no advice: which thread should wait, or own the object,
 /// is a matter of design.
-fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
+fn lifetime_race_hint(first: &Access, second: &Access) -> Option<FixHint> {
     let pairs = [(first, second), (second, first)];
     let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
     let text = if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
         format!(
             "nothing orders the access at {} before the free at {}",
-            place(used),
-            place(end)
+            access_location(used),
+            access_location(end)
         )
     } else if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
         format!(
             "nothing orders the access at {} and the destructor's at {}",
-            place(used),
-            place(end)
+            access_location(used),
+            access_location(end)
         )
     } else {
         let (other, used) = pairs
@@ -226,38 +237,42 @@ fn lifetime(first: &Access, second: &Access) -> Option<Hint> {
             .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
         format!(
             "the call at {} can use the object while {} initialises or destroys it",
-            place(used),
-            place(other)
+            access_location(used),
+            access_location(other)
         )
     };
-    Some(observed(text))
+    Some(observation_hint(text))
 }
 
 /// The hint that follows from the locks held at the accesses of a race. A lock is recommended only if runs have passed with it.
-pub(super) fn locking(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<Hint> {
-    if is_in_crate(first) || is_in_crate(second) || lifetime(first, second).is_some() {
+pub(super) fn locking_hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Option<FixHint> {
+    if is_in_dependency_crate(first) || is_in_dependency_crate(second) || lifetime_race_hint(first, second).is_some() {
         return None;
     }
     let pairs = [(first, second), (second, first)];
     // Another entry's runs count if it has the same two statements.
     let is_alike = |entry: &&Finding| {
-        let own = [first, second].map(place);
-        let is_own = |access: &Access| own.contains(&place(access));
+        let own = [first, second].map(access_location);
+        let is_own = |access: &Access| own.contains(&access_location(access));
         entry.accesses.iter().all(is_own) && pairs.iter().any(|(one, _)| !one.locks.is_empty())
     };
     let remedy = [finding]
         .into_iter()
         .chain(others.iter().copied().filter(is_alike))
-        .find_map(|entry| remedy(entry, finding, others));
-    remedy.or_else(|| pairs.iter().find_map(|(locked, other)| locksets(locked, other)))
+        .find_map(|entry| tested_lock_fix_hint(entry, finding, others));
+    remedy.or_else(|| {
+        pairs
+            .iter()
+            .find_map(|(locked, other)| lockset_mismatch_hint(locked, other))
+    })
 }
 
-fn holds(access: &Access, lock: &Lock) -> bool {
-    access.locks.iter().any(|held| held.name.is_same(&lock.name))
+fn is_lock_held(access: &Access, lock: &Lock) -> bool {
+    access.locks.iter().any(|held| held.name.names_same_object(&lock.name))
 }
 
-/// The hint for the locking fix that was tested for `entry`, one of the entries of the finding `main`.
-fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> {
+/// The hint for the locking fix that was tested for `entry`, which is `main` or another finding with the same root cause.
+fn tested_lock_fix_hint(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<FixHint> {
     let LockRemedy {
         thread,
         lock,
@@ -265,7 +280,7 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         taken,
     } = entry.lock_remedy.as_ref()?;
     let lacking = entry.accesses.iter().find(|access| access.thread.number == *thread)?;
-    let here = place(lacking);
+    let here = access_location(lacking);
     let name = format!("{} {}", lock.kind, lock.name);
     if !unlock.is_empty() {
         let unlocked = Call::of(unlock, true)?.at;
@@ -275,43 +290,49 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
         );
         // An access in another function may be far away, and all that lies between would run under the lock.
         return Some(match lacking.user_frames().first()?.function == unlocked.function {
-            true => untested(format!("{text}; keep it locked for the access at {here}")),
-            false => observed(text),
+            true => untested_advice(format!("{text}; keep it locked for the access at {here}")),
+            false => observation_hint(text),
         });
     }
     let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
     // Under another lock it would make a new lock order, and code that the test does not run may have the opposite one.
-    let keeper = local_keeper(holding, taken).filter(|_| lacking.locks.is_empty())?;
+    let keeper = lock_holder_in_same_file(holding, taken).filter(|_| lacking.locks.is_empty())?;
     // Both threads may be in one helper, and only a caller of it has the lock.
     let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
-    if place(holding) == here {
+    if access_location(holding) == here {
         // If both have run the function that locks, both may hold the lock for reading.
-        let ends_search =
-            |(with, without): &(Frame, Frame)| !is_same_place(with, without) || with.function == keeper.function;
+        let ends_search = |(with, without): &(Frame, Frame)| {
+            !is_same_line_and_column(with, without) || with.function == keeper.function
+        };
         let (with, without) = callers
             .find(ends_search)
-            .filter(|(with, without)| !is_same_place(with, without))?;
+            .filter(|(with, without)| !is_same_line_and_column(with, without))?;
         let (with, without) = (with.place(), without.place());
-        return Some(tested(format!(
+        return Some(tested_advice(format!(
             "the call at {with} holds {name}; the one at {without} does not, so hold it there too"
         )));
     }
     let accesses = others.iter().chain([&main]).flat_map(|entry| &entry.accesses);
-    let places: BTreeSet<String> = accesses.filter(|access| holds(access, lock)).map(place).collect();
+    let places: BTreeSet<String> = accesses
+        .filter(|access| is_lock_held(access, lock))
+        .map(access_location)
+        .collect();
     let holders = match places.len() {
         1 => format!("the access at {} holds", places.first()?),
         count => format!("{count} other accesses hold"),
     };
     // The runs have added the lock only to this entry's accesses.
-    if let Some(further) = further_places(entry, others, |access| !holds(access, lock)) {
-        return Some(observed(format!("{holders} {name}; those at {here}, {further} do not")));
+    if let Some(further) = other_locations_to_fix(entry, others, |access| !is_lock_held(access, lock)) {
+        return Some(observation_hint(format!(
+            "{holders} {name}; those at {here}, {further} do not"
+        )));
     }
     // Runs show only the callers of the test, and none of those before the first thread starts.
     let callers = match lacking.user_frames().len() {
         0 | 1 => "",
         _ => "; if other callers hold it already, lock it in this caller instead",
     };
-    Some(tested(format!(
+    Some(tested_advice(format!(
         "{holders} {name}; the one at {here} does not, so hold it there too{callers}"
     )))
 }
@@ -319,16 +340,16 @@ fn remedy(entry: &Finding, main: &Finding, others: &[&Finding]) -> Option<Hint> 
 /// The function that holds the lock from its acquisition (the stack `taken`) until the access, if it is in the same file as the access.
 /// Otherwise callers outside that file decide how long the lock is held, as for a transaction, and a further use of the lock may block for
 /// that long.
-fn local_keeper<'a>(holding: &Access, taken: &'a [Frame]) -> Option<&'a Frame> {
+fn lock_holder_in_same_file<'a>(holding: &Access, taken: &'a [Frame]) -> Option<&'a Frame> {
     let frames = holding.user_frames();
     let mut locking = taken.iter().filter(|frame| is_statement(frame));
     let keeper = locking.find(|caller| frames.iter().any(|frame| frame.function == caller.function));
     keeper.filter(|keeper| frames.first().is_some_and(|at| keeper.file == at.file))
 }
 
-fn locksets(locked: &Access, other: &Access) -> Option<Hint> {
-    let (lock, there, here) = (locked.locks.last()?, place(locked), place(other));
-    if let Some(common) = locked.locks.iter().find(|lock| holds(other, lock)) {
+fn lockset_mismatch_hint(locked: &Access, other: &Access) -> Option<FixHint> {
+    let (lock, there, here) = (locked.locks.last()?, access_location(locked), access_location(other));
+    if let Some(common) = locked.locks.iter().find(|lock| is_lock_held(other, lock)) {
         let is_faulty = common.shared && locked.kind != AccessKind::Read;
         let advice = || {
             format!(
@@ -336,10 +357,10 @@ fn locksets(locked: &Access, other: &Access) -> Option<Hint> {
                 words::lock(common)
             )
         };
-        return is_faulty.then(advice).map(untested);
+        return is_faulty.then(advice).map(untested_advice);
     }
     let name = |lock: &Lock| format!("{} {}", lock.kind, lock.name);
-    Some(observed(match other.locks.last() {
+    Some(observation_hint(match other.locks.last() {
         Some(another) => format!(
             "the accesses hold different locks, {} and {}",
             name(lock),

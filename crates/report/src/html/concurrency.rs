@@ -1,6 +1,6 @@
 //! Concurrency coverage by file, the files with the most gaps first.
 
-use crate::concurrency::{self, Line};
+use crate::concurrency::{self, LineCoverage};
 use crate::source::Sources;
 use crate::words;
 use askama::Template;
@@ -9,20 +9,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The maximum number of uncovered lines that are listed for one file.
-const MAX_GAPS: usize = 50;
+const MAX_UNCOVERED_LINES_LISTED: usize = 50;
 /// The maximum number of characters that are shown of a source line.
-const MAX_COLUMNS: usize = 200;
+const MAX_SOURCE_LINE_CHARS: usize = 200;
 
 #[derive(Template)]
 #[template(path = "concurrency.html")]
-pub struct Concurrency<'a> {
-    runs: &'a concurrency::Concurrency,
-    files: Vec<File>,
+pub struct ConcurrencyTemplate<'a> {
+    runs: &'a concurrency::ConcurrencyCoverage,
+    files: Vec<FileCoverageRow>,
 }
 
-impl HtmlSafe for Concurrency<'_> {}
+impl HtmlSafe for ConcurrencyTemplate<'_> {}
 
-struct File {
+struct FileCoverageRow {
     name: String,
     /// The number of covered lines and of all lines. The next field, `objects`, counts the same for lines that lock or use an atomic.
     lines: (usize, usize),
@@ -32,21 +32,21 @@ struct File {
     all_gaps: usize,
 }
 
-impl<'a> Concurrency<'a> {
-    pub fn new(runs: &'a concurrency::Concurrency) -> Concurrency<'a> {
-        let all = runs.files();
+impl<'a> ConcurrencyTemplate<'a> {
+    pub fn new(runs: &'a concurrency::ConcurrencyCoverage) -> ConcurrencyTemplate<'a> {
+        let all = runs.all_lines_by_file();
         let mut directories = all.keys().take(1).flat_map(|file| Path::new(file).ancestors().skip(1));
         let root = directories.find(|directory| all.keys().all(|file| Path::new(file).starts_with(directory)));
-        let file = |(path, lines)| File::new(path, root.unwrap_or(Path::new("")), lines);
-        let mut files: Vec<File> = all.iter().map(|(path, lines)| file((path.as_str(), lines))).collect();
+        let file = |(path, lines)| FileCoverageRow::new(path, root.unwrap_or(Path::new("")), lines);
+        let mut files: Vec<FileCoverageRow> = all.iter().map(|(path, lines)| file((path.as_str(), lines))).collect();
         files.sort_by_key(|file| std::cmp::Reverse((file.objects.1 - file.objects.0, file.all_gaps)));
-        Concurrency { runs, files }
+        ConcurrencyTemplate { runs, files }
     }
 }
 
-impl File {
-    fn new(path: &str, root: &Path, lines: &BTreeMap<u32, Line>) -> File {
-        let count = |test: fn(&Line) -> bool| lines.values().filter(|line| test(line)).count();
+impl FileCoverageRow {
+    fn new(path: &str, root: &Path, lines: &BTreeMap<u32, LineCoverage>) -> FileCoverageRow {
+        let count = |test: fn(&LineCoverage) -> bool| lines.values().filter(|line| test(line)).count();
         let uncontended = lines.iter().filter(|(_, line)| line.contended == Some(0));
         let serial = lines
             .iter()
@@ -58,9 +58,11 @@ impl File {
         let source = sources.lines("", path).unwrap_or_default();
         let text = |number: u32| {
             let line = source.get(number as usize - 1);
-            line.map_or(String::new(), |line| line.trim().chars().take(MAX_COLUMNS).collect())
+            line.map_or(String::new(), |line| {
+                line.trim().chars().take(MAX_SOURCE_LINE_CHARS).collect()
+            })
         };
-        File {
+        FileCoverageRow {
             name: Path::new(path)
                 .strip_prefix(root)
                 .unwrap_or(Path::new(path))
@@ -73,7 +75,7 @@ impl File {
             ),
             all_gaps: gaps.clone().count(),
             gaps: gaps
-                .take(MAX_GAPS)
+                .take(MAX_UNCOVERED_LINES_LISTED)
                 .map(|(number, gap)| (number, gap, text(number)))
                 .collect(),
         }

@@ -1,10 +1,10 @@
 //! One report: its result, the list of findings, the tests of a suite, and the notes.
 
-use super::card::Card;
-use super::concurrency::Concurrency;
-use super::filter::Filters;
+use super::card::FindingCard;
+use super::concurrency::ConcurrencyTemplate;
+use super::filter::ListFilterMenus;
 use super::prose;
-use crate::conclusion::{Conclusion, Overall};
+use crate::conclusion::{Conclusion, OverallResult};
 use crate::document::Report;
 use crate::options::Options;
 use crate::source::Sources;
@@ -16,7 +16,7 @@ use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
 
 /// With more findings than this, each starts folded to one line.
-const MAX_OPEN: usize = 1;
+const MAX_UNFOLDED_FINDINGS: usize = 1;
 
 #[derive(Template)]
 #[template(path = "overview.html")]
@@ -24,12 +24,12 @@ pub struct Overview<'a> {
     pub heading: &'a str,
     report: &'a Report,
     pub options: &'a Options,
-    /// Makes the anchors of a page's further reports unique.
+    /// A prefix for this report's HTML anchors, which keeps them unique when one page has several reports.
     prefix: String,
-    pub cards: Vec<Card<'a>>,
-    card_filters: Filters,
+    pub cards: Vec<FindingCard<'a>>,
+    card_filters: ListFilterMenus,
     tests: Vec<&'a TestResult>,
-    test_filters: Filters,
+    test_filters: ListFilterMenus,
 }
 
 impl HtmlSafe for Overview<'_> {}
@@ -48,23 +48,23 @@ impl<'a> Overview<'a> {
             format!("r{index}-")
         };
         let groups = cause::for_reading(&crate::options::shown(report, options));
-        let card = |group| Card::new(group, &prefix, options, sources);
-        let cards: Vec<Card<'_>> = groups.into_iter().map(card).collect();
-        let file = |card: &Card<'_>| card.location.as_ref().map(|frame| frame.file.clone());
-        let card_filters = Filters::new(cards.len())
-            .by("Result", cards.iter().map(|c| [words::class(c.main.verdict).into()]))
-            .by("Kind", cards.iter().map(|c| [words::title(c.main).into()]))
-            .by("File", cards.iter().map(file))
-            .by(
+        let card = |group| FindingCard::new(group, &prefix, options, sources);
+        let cards: Vec<FindingCard<'_>> = groups.into_iter().map(card).collect();
+        let file = |card: &FindingCard<'_>| card.location.as_ref().map(|frame| frame.file.clone());
+        let card_filters = ListFilterMenus::new(cards.len())
+            .with_menu("Result", cards.iter().map(|c| [words::class(c.main.verdict).into()]))
+            .with_menu("Kind", cards.iter().map(|c| [words::title(c.main).into()]))
+            .with_menu("File", cards.iter().map(file))
+            .with_menu(
                 "Test",
                 cards.iter().map(|c| c.tests.iter().map(|test| test.to_string())),
             );
         let mut tests: Vec<&TestResult> = report.tests.iter().collect();
         tests.sort_by_key(|test| test.outcome());
-        let test_filters = Filters::new(tests.len())
-            .by("Result", tests.iter().map(|test| [test.outcome().label().into()]))
-            .by("Group", tests.iter().map(|test| [test.group.clone()]))
-            .by("Label", tests.iter().map(|test| test.labels.clone()));
+        let test_filters = ListFilterMenus::new(tests.len())
+            .with_menu("Result", tests.iter().map(|test| [test.outcome().label().into()]))
+            .with_menu("Group", tests.iter().map(|test| [test.group.clone()]))
+            .with_menu("Label", tests.iter().map(|test| test.labels.clone()));
         Overview {
             heading,
             report,
@@ -78,13 +78,15 @@ impl<'a> Overview<'a> {
     }
 
     pub fn filter_classes(&self) -> impl Iterator<Item = String> {
-        self.card_filters.classes().chain(self.test_filters.classes())
+        self.card_filters
+            .option_css_classes()
+            .chain(self.test_filters.option_css_classes())
     }
 
     /// The CSS class and the text of each total of the listed findings.
-    fn totals(&self) -> Vec<(&'static str, String)> {
+    fn finding_totals(&self) -> Vec<(&'static str, String)> {
         let total = |verdict: Verdict| {
-            let is_counted = |card: &&Card<'_>| words::class(card.main.verdict) == words::class(verdict);
+            let is_counted = |card: &&FindingCard<'_>| words::class(card.main.verdict) == words::class(verdict);
             let text = match self.cards.iter().filter(is_counted).count() {
                 0 => return None,
                 number if verdict == Verdict::Suspected => format!("{number} unproven"),
@@ -100,8 +102,9 @@ impl<'a> Overview<'a> {
         Conclusion::of(self.report, self.options)
     }
 
-    /// What the work amounted to, and what of it was cut or left out.
-    fn figures(&self) -> Vec<String> {
+    /// The statistics shown with the report: the numbers of tests, runs, runs stopped by a limit and suppressed findings, and the time
+    /// taken.
+    fn statistics_texts(&self) -> Vec<String> {
         let stats = &self.report.stats;
         let counted = [
             (self.tests.len() as u64, "test", ""),
@@ -117,13 +120,13 @@ impl<'a> Overview<'a> {
 
     fn test_totals(&self) -> Vec<(&'static str, String)> {
         let runs = self.tests.chunk_by(|a, b| a.outcome() == b.outcome());
-        runs.map(|tests| (test_class(tests[0]), tests[0].outcome().total(tests.len())))
+        runs.map(|tests| (test_css_class(tests[0]), tests[0].outcome().format_count(tests.len())))
             .collect()
     }
 }
 
 /// The CSS class that colours a test's result.
-fn test_class(test: &TestResult) -> &'static str {
+fn test_css_class(test: &TestResult) -> &'static str {
     match test.outcome() {
         TestOutcome::Failed => "failing",
         TestOutcome::NotChecked => "incomplete",
@@ -133,10 +136,10 @@ fn test_class(test: &TestResult) -> &'static str {
 }
 
 /// The CSS class that colours the result of the whole report.
-fn overall_class(conclusion: &Conclusion) -> &'static str {
+fn overall_css_class(conclusion: &Conclusion) -> &'static str {
     match conclusion.overall {
-        Overall::Failed => "failing",
-        Overall::NotFullyChecked => "incomplete",
-        Overall::Passed => "passing",
+        OverallResult::Failed => "failing",
+        OverallResult::NotFullyChecked => "incomplete",
+        OverallResult::Passed => "passing",
     }
 }

@@ -11,26 +11,26 @@ use std::collections::BTreeSet;
 
 #[derive(Template)]
 #[template(path = "party.html")]
-pub struct Party<'a> {
+pub struct ThreadAction<'a> {
     pub badge: Option<Badge>,
     pub thread: Option<&'a Thread>,
     pub does: String,
     pub stack: &'a [Frame],
 }
 
-impl HtmlSafe for Party<'_> {}
+impl HtmlSafe for ThreadAction<'_> {}
 
 /// The actions of threads that take part in a finding, each with its stack.
-pub struct Parties<'a> {
+pub struct ThreadActions<'a> {
     /// The accesses and waits that make the bug.
-    pub main: Vec<Party<'a>>,
+    pub main: Vec<ThreadAction<'a>>,
     /// Other waits and steps, and the places where threads were created and memory was allocated.
-    pub further: Vec<Party<'a>>,
+    pub further: Vec<ThreadAction<'a>>,
 }
 
-impl<'a> Party<'a> {
-    pub fn new(thread: Option<u32>, does: impl Into<String>, stack: &'a [Frame]) -> Party<'a> {
-        Party {
+impl<'a> ThreadAction<'a> {
+    pub fn new(thread: Option<u32>, does: impl Into<String>, stack: &'a [Frame]) -> ThreadAction<'a> {
+        ThreadAction {
             badge: thread.map(Badge),
             thread: None,
             does: does.into(),
@@ -38,62 +38,71 @@ impl<'a> Party<'a> {
         }
     }
 
-    fn of(thread: &'a Thread, does: impl Into<String>, stack: &'a [Frame]) -> Party<'a> {
-        Party {
+    fn for_thread(thread: &'a Thread, does: impl Into<String>, stack: &'a [Frame]) -> ThreadAction<'a> {
+        ThreadAction {
             thread: Some(thread),
-            ..Party::new(Some(thread.number), does, stack)
+            ..ThreadAction::new(Some(thread.number), does, stack)
         }
     }
 
-    fn waiting(waiting: &'a Waiting) -> Party<'a> {
+    fn from_waiting_thread(waiting: &'a Waiting) -> ThreadAction<'a> {
         let holder = waiting.holder.filter(|_| !words::is_join(waiting));
         let holder = holder.map(|thread| format!(" (held by {})", crate::text::who(thread)));
-        let (waits, holding) = (words::waits(waiting), holding(&waiting.locks));
+        let (waits, holding) = (words::waits(waiting), describe_held_locks(&waiting.locks));
         let does = format!("{waits}{}, {holding}", holder.unwrap_or_default());
-        Party::of(&waiting.thread, does, &waiting.stack)
+        ThreadAction::for_thread(&waiting.thread, does, &waiting.stack)
     }
 
-    fn name(&self) -> Option<&str> {
+    fn thread_name(&self) -> Option<&str> {
         self.thread?.name.as_deref()
     }
 }
 
-impl<'a> Parties<'a> {
-    pub fn of(finding: &'a Finding) -> Parties<'a> {
+impl<'a> ThreadActions<'a> {
+    pub fn from_finding(finding: &'a Finding) -> ThreadActions<'a> {
         let (mut main, mut further) = (Vec::new(), Vec::new());
         for access in &finding.accesses {
-            let does = format!("{}, {}", words::act_in(finding, access), holding(&access.locks));
-            main.push(Party::of(&access.thread, does, &access.stack));
+            let does = format!(
+                "{}, {}",
+                words::act_in(finding, access),
+                describe_held_locks(&access.locks)
+            );
+            main.push(ThreadAction::for_thread(&access.thread, does, &access.stack));
         }
         for task in &finding.tasks {
-            main.push(Party::new(None, words::suspended(task), &task.stack));
-            further.push(Party::new(
+            main.push(ThreadAction::new(None, words::suspended(task), &task.stack));
+            further.push(ThreadAction::new(
                 None,
-                format!("spawned {}", task::label(task.number)),
+                format!("spawned {}", task::task_label(task.number)),
                 &task.spawned,
             ));
         }
         for task in finding.running_tasks() {
-            further.push(Party::new(None, format!("spawned task {}", task.number), &task.spawned));
+            further.push(ThreadAction::new(
+                None,
+                format!("spawned task {}", task.number),
+                &task.spawned,
+            ));
         }
         // Beside tasks, the threads are those of the executor.
         let involved = finding.involved_threads();
         for waiting in &finding.threads {
             let is_main = involved.contains(&waiting) && finding.tasks.is_empty();
-            if is_main { &mut main } else { &mut further }.push(Party::waiting(waiting));
+            if is_main { &mut main } else { &mut further }.push(ThreadAction::from_waiting_thread(waiting));
         }
         if let Some(misuse) = &finding.misuse {
-            main.push(Party::of(&misuse.thread, &misuse.what, &misuse.stack));
+            main.push(ThreadAction::for_thread(&misuse.thread, &misuse.what, &misuse.stack));
             let other = misuse.other.iter().filter(|_| !misuse.taken.is_empty());
-            further.extend(other.map(|thread| Party::of(thread, words::part(misuse.kind), &misuse.taken)));
+            further
+                .extend(other.map(|thread| ThreadAction::for_thread(thread, words::part(misuse.kind), &misuse.taken)));
         }
         for hand_off in finding
             .hand_off
             .iter()
             .filter(|_| finding.verdict == Verdict::Suspected)
         {
-            further.push(Party::new(None, "one thread unlocks", &hand_off.release));
-            further.push(Party::new(None, "the other then locks", &hand_off.acquire));
+            further.push(ThreadAction::new(None, "one thread unlocks", &hand_off.release));
+            further.push(ThreadAction::new(None, "the other then locks", &hand_off.acquire));
         }
         for read in finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads) {
             for operation in read.missed.iter().chain([&read.load]) {
@@ -104,7 +113,7 @@ impl<'a> Parties<'a> {
                     Action::Wait => "wakes up spuriously from",
                     Action::Signal => "signals",
                 };
-                further.push(Party::new(
+                further.push(ThreadAction::new(
                     Some(operation.thread),
                     format!("{verb} {}", read.variable),
                     &operation.stack,
@@ -112,48 +121,49 @@ impl<'a> Parties<'a> {
             }
         }
         for (event, stack) in finding
-            .decisive_events()
+            .events_whose_order_fails()
             .into_iter()
             .flatten()
             .zip(finding.swapped_stacks().into_iter().rev())
         {
-            further.push(Party::new(
+            further.push(ThreadAction::new(
                 Some(event.thread),
                 format!("{} (step {})", event.does, event.number),
                 stack,
             ));
         }
         for (does, place) in finding.freed.iter().flat_map(freed_block::steps) {
-            further.push(Party::of(&place.thread, does, &place.stack));
+            further.push(ThreadAction::for_thread(&place.thread, does, &place.stack));
         }
         let end = finding.ended_at.iter();
-        further.extend(end.map(|place| Party::of(&place.thread, "ends the program", &place.stack)));
+        further.extend(end.map(|place| ThreadAction::for_thread(&place.thread, "ends the program", &place.stack)));
         let object = finding.object.iter();
-        further.extend(object.map(|object| Party::new(object.thread, "allocated the block", &object.allocated)));
-        let mut parties = Parties { main, further };
-        let created =
-            |thread: &'a Thread| Party::new(thread.parent, format!("created {}", thread.label()), &thread.created);
+        further.extend(object.map(|object| ThreadAction::new(object.thread, "allocated the block", &object.allocated)));
+        let mut parties = ThreadActions { main, further };
+        let created = |thread: &'a Thread| {
+            ThreadAction::new(thread.parent, format!("created {}", thread.label()), &thread.created)
+        };
         parties
             .further
-            .extend(parties.threads(finding).into_iter().map(created));
+            .extend(parties.known_threads(finding).into_iter().map(created));
         parties.further.retain(|party| !party.stack.is_empty());
         parties
     }
 
-    pub fn all(&self) -> impl Iterator<Item = &Party<'a>> {
+    pub fn iter_actions(&self) -> impl Iterator<Item = &ThreadAction<'a>> {
         self.main.iter().chain(&self.further)
     }
 
-    /// Each thread of which more than its number is known.
-    pub fn threads(&self, finding: &'a Finding) -> Vec<&'a Thread> {
+    /// The threads of the finding for which details such as a name or a creation stack are known, each listed once.
+    pub fn known_threads(&self, finding: &'a Finding) -> Vec<&'a Thread> {
         let of_trace = finding.story.iter().flat_map(|trace| &trace.threads);
-        let threads = self.all().filter_map(|party| party.thread).chain(of_trace);
+        let threads = self.iter_actions().filter_map(|party| party.thread).chain(of_trace);
         let mut seen = BTreeSet::new();
         threads.filter(|thread| seen.insert(thread.number)).collect()
     }
 }
 
-pub fn holding(locks: &[Lock]) -> String {
+pub fn describe_held_locks(locks: &[Lock]) -> String {
     match locks {
         [] => "holding no lock".into(),
         locks => format!("holding {}", Vec::from_iter(locks.iter().map(words::lock)).join(", ")),

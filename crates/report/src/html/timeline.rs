@@ -1,7 +1,7 @@
 //! A finding's trace with a lane for each thread. Each step is a radio button that selects its source excerpt.
 
-use super::excerpt::{Excerpt, Mark};
-use super::party::{Party, holding};
+use super::excerpt::{ExcerptMark, SourceExcerpt};
+use super::party::{ThreadAction, describe_held_locks};
 use super::{Badge, file_and_line, prose};
 use crate::finding::{Event, Finding, Frame, Thread};
 use crate::source::{SourceHashes, Sources};
@@ -13,12 +13,12 @@ use askama::filters::HtmlSafe;
 #[derive(Template)]
 #[template(path = "timeline.html")]
 pub struct Timeline {
-    /// The name of the radio group.
+    /// The HTML `name` of the group of radio buttons that select the timeline's steps.
     name: String,
     preemptions: u64,
     stalled_ms: u64,
-    lanes: Vec<Lane>,
-    steps: Vec<Step>,
+    lanes: Vec<TimelineLane>,
+    steps: Vec<TimelineStep>,
     /// Remarks on what is left out after the last step.
     gaps_at_end: Vec<String>,
     /// Index of the step that is selected at first.
@@ -27,13 +27,13 @@ pub struct Timeline {
 
 impl HtmlSafe for Timeline {}
 
-struct Lane {
+struct TimelineLane {
     badge: Badge,
     /// The thread's name, or else the function that it runs.
     name: String,
 }
 
-struct Step {
+struct TimelineStep {
     /// Remarks on the events that are left out before this step.
     gaps: Vec<String>,
     number: u32,
@@ -44,7 +44,7 @@ struct Step {
     decides: bool,
     /// Whether `replay --gdb` can stop at this step.
     has_position: bool,
-    excerpt: Option<Excerpt>,
+    excerpt: Option<SourceExcerpt>,
     /// The HTML for the locks held at this step, which unfolds to show its stack. Empty for findings that earlier releases stored.
     context: String,
 }
@@ -59,18 +59,18 @@ impl Timeline {
             match row {
                 Row::LeftOut(count) => gaps.push(story::left_out(count)),
                 Row::Again { events, times, last } => gaps.push(story::again(events, times, last)),
-                Row::Event(event, last) => steps.push(Step {
+                Row::Event(event, last) => steps.push(TimelineStep {
                     gaps: std::mem::take(&mut gaps),
                     lane: threads.iter().position(|thread| *thread == event.thread)?,
                     decides: decisive.iter().any(|number| (event.number..=last).contains(number)),
-                    ..Step::new(event, story::does(event, last), &finding.source_hashes, sources)
+                    ..TimelineStep::new(event, story::does(event, last), &finding.source_hashes, sources)
                 }),
             }
         }
         let lane = |number: u32| {
             let thread = known.iter().find(|thread| thread.number == number);
             let start = || thread?.start.as_deref().filter(|_| number > 0).map(words::short);
-            Lane {
+            TimelineLane {
                 badge: Badge(number),
                 name: thread
                     .and_then(|thread| thread.name.clone())
@@ -89,23 +89,23 @@ impl Timeline {
         })
     }
 
-    pub fn rows(&self) -> usize {
+    pub fn row_count(&self) -> usize {
         self.steps.len()
     }
 }
 
-impl Step {
-    fn new(event: &Event, does: String, hashes: &SourceHashes, sources: &mut Sources) -> Step {
+impl TimelineStep {
+    fn new(event: &Event, does: String, hashes: &SourceHashes, sources: &mut Sources) -> TimelineStep {
         let badge = Badge(event.thread);
         let does = event.task.map_or(does.clone(), |task| format!("task {task} {does}"));
-        let context = Party::new(Some(event.thread), holding(&event.locks), &event.stack);
+        let context = ThreadAction::new(Some(event.thread), describe_held_locks(&event.locks), &event.stack);
         let at = event.at.clone().filter(|frame| frame.line > 0);
-        let mark = at.clone().map(|frame| Mark {
+        let mark = at.clone().map(|frame| ExcerptMark {
             frame,
             colour: Some(badge),
             label: format!("{} {does}", crate::text::who(event.thread)),
         });
-        Step {
+        TimelineStep {
             gaps: Vec::new(),
             number: event.number,
             lane: 0,
@@ -119,7 +119,7 @@ impl Step {
                 context.to_string()
             },
             has_position: event.position.is_some(),
-            excerpt: Excerpt::all(Vec::from_iter(mark), hashes, sources).pop(),
+            excerpt: SourceExcerpt::group_marks(Vec::from_iter(mark), hashes, sources).pop(),
         }
     }
 }

@@ -1,16 +1,16 @@
-//! Notices about lists of inputs and about explorations.
+//! Notices about tests with a list of inputs, and about explorations (searches for new inputs by symbolic execution and mutation).
 
 use super::Notice;
 use crate::words::count;
 use std::fmt;
 
 /// The maximum number of stored inputs that a notice names.
-const MAX_IDS: usize = 12;
+const MAX_LISTED_INPUT_IDS: usize = 12;
 
-/// A notice about a list of inputs or an exploration.
+/// A notice about a list of inputs, or about an exploration (a search for new inputs by symbolic execution and mutation).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InputsNotice {
-    /// The result of an input selection.
+    /// The result of input selection, which chooses the inputs and functions that race detection needs to cover all concurrent functions.
     Selected {
         /// The number of pairs of functions that run concurrently.
         pairs: usize,
@@ -23,7 +23,7 @@ pub enum InputsNotice {
         /// The number of functions that ran, summed over the inputs.
         functions: u64,
     },
-    /// A selection skipped some inputs.
+    /// Input selection skipped some inputs, because they run the same code as the chosen ones.
     OthersSkipped,
     /// The inputs that the selection left out were tested after all.
     OthersAdded,
@@ -130,7 +130,7 @@ pub enum InputsNotice {
     Aimed(AimedWarnings),
 }
 
-/// How an exploration lost precision or coverage.
+/// A way in which an exploration (the symbolic search for new inputs) lost precision or coverage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// A run left the path that its input was made for.
@@ -165,7 +165,7 @@ pub enum Loss {
     NotExamined,
 }
 
-/// The static warnings at which an exploration was aimed.
+/// How many warnings of the static analysis were reached by the search for inputs that was aimed at them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AimedWarnings {
     /// The number of warnings that the user's own input reached.
@@ -174,7 +174,7 @@ pub struct AimedWarnings {
     pub by_others: usize,
     /// The file and line of each warning that no input reached.
     pub unreached: Vec<(String, u32)>,
-    /// The number of warnings beyond the limit, which are tried with the user's own input.
+    /// The number of warnings beyond the limit on search targets. These are tried only with the user's own input.
     pub beyond_limit: usize,
 }
 
@@ -186,7 +186,7 @@ impl From<InputsNotice> for Notice {
 
 impl InputsNotice {
     /// Whether the notice only counts what an internal limit left out, so that the user can do nothing about it.
-    pub(super) fn is_counter(&self) -> bool {
+    pub(super) fn is_internal_limit_counter(&self) -> bool {
         use Loss::*;
         matches!(
             self,
@@ -220,7 +220,7 @@ impl fmt::Display for InputsNotice {
             }
             Self::Failed { inputs, error } => match &inputs[..] {
                 [input] => write!(f, "input {input}: {error}"),
-                _ => write!(f, "{} inputs ({}): {error}", inputs.len(), some_of(inputs)),
+                _ => write!(f, "{} inputs ({}): {error}", inputs.len(), abbreviated_id_list(inputs)),
             },
             Self::Explored {
                 inputs,
@@ -289,18 +289,18 @@ impl fmt::Display for InputsNotice {
                 }
                 Ok(())
             }
-            Self::Lost(loss, times) if self.is_counter() => write!(f, "{}{times} {}", super::COUNTER, loss.after_count()),
-            Self::Lost(loss, times) => write!(f, "{times} {}", loss.after_count()),
+            Self::Lost(loss, times) if self.is_internal_limit_counter() => write!(f, "{}{times} {}", super::INTERNAL_LIMIT_PREFIX, loss.exploration_loss_text()),
+            Self::Lost(loss, times) => write!(f, "{times} {}", loss.exploration_loss_text()),
             Self::Blocked(functions) => {
                 f.write_str("input went to code without bitcode, so the solver cannot see what is decided there")?;
-                for (n, (symbol, calls)) in functions.iter().take(super::MAX_NAMES).enumerate() {
+                for (n, (symbol, calls)) in functions.iter().take(super::MAX_NAMES_PER_NOTICE).enumerate() {
                     let name = match symbol.as_str() {
                         "" => "through a function pointer".into(),
                         symbol => crate::symbol::demangle(symbol),
                     };
                     write!(f, "{} {name} ({})", if n == 0 { ":" } else { "," }, count(*calls, "call"))?;
                 }
-                match functions.len().saturating_sub(super::MAX_NAMES) {
+                match functions.len().saturating_sub(super::MAX_NAMES_PER_NOTICE) {
                     0 => Ok(()),
                     more => write!(f, " and {more} more"),
                 }
@@ -320,7 +320,7 @@ impl fmt::Display for InputsNotice {
                 f,
                 "{} inputs that took new branch edges are stored: {}",
                 ids.len(),
-                some_of(ids)
+                abbreviated_id_list(ids)
             ),
             Self::TooManyToHunt { inputs, limit } => {
                 write!(
@@ -336,13 +336,13 @@ impl fmt::Display for InputsNotice {
     }
 }
 
-fn some_of(ids: &[String]) -> String {
-    let more = if ids.len() > MAX_IDS { " …" } else { "" };
-    ids[..ids.len().min(MAX_IDS)].join(" ") + more
+fn abbreviated_id_list(ids: &[String]) -> String {
+    let more = if ids.len() > MAX_LISTED_INPUT_IDS { " …" } else { "" };
+    ids[..ids.len().min(MAX_LISTED_INPUT_IDS)].join(" ") + more
 }
 
 impl Loss {
-    fn after_count(self) -> &'static str {
+    fn exploration_loss_text(self) -> &'static str {
         match self {
             Loss::Diverged => "runs left the path that they were made for",
             Loss::FlipLimit => {
@@ -379,7 +379,7 @@ impl fmt::Display for AimedWarnings {
             "the search was aimed at {}: {by_given} reached by the given input, {by_others} by others, {unreached} by none",
             count((by_given + by_others + unreached) as u64, "static warning")
         )?;
-        for (file, line) in self.unreached.iter().take(super::MAX_NAMES) {
+        for (file, line) in self.unreached.iter().take(super::MAX_NAMES_PER_NOTICE) {
             write!(f, "; {file}:{line}")?;
         }
         if self.beyond_limit > 0 {

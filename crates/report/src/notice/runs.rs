@@ -32,14 +32,14 @@ pub enum Oddity {
 }
 
 /// The most frames that a notice names.
-const MAX_FRAMES: usize = 4;
+const MAX_FRAMES_IN_NOTICE: usize = 4;
 
 /// The innermost frames of the user's code, as a part of a sentence.
-fn callers(stack: &[Frame]) -> String {
+fn describe_user_frames(stack: &[Frame]) -> String {
     let own = stack.iter().filter(|frame| frame.line > 0 && !frame.of_system());
     let frames = Vec::from_iter(
-        own.take(MAX_FRAMES)
-            .map(|frame| format!("{} at {}", frame.bare_function(), frame.place())),
+        own.take(MAX_FRAMES_IN_NOTICE)
+            .map(|frame| format!("{} at {}", frame.bare_function_name(), frame.place())),
     );
     match frames.is_empty() {
         true => String::new(),
@@ -60,12 +60,12 @@ impl fmt::Display for Oddity {
                 f,
                 "a run failed ({}){}, but it was not proven that its schedule is the cause",
                 failure(harm),
-                callers(stack)
+                describe_user_frames(stack)
             ),
             Oddity::Endless(threads) => {
                 let describe =
-                    |waiting: &Waiting| format!("; {} was{}", waiting.thread.label(), callers(&waiting.stack));
-                let threads = threads.iter().filter(|waiting| !callers(&waiting.stack).is_empty());
+                    |waiting: &Waiting| format!("; {} was{}", waiting.thread.label(), describe_user_frames(&waiting.stack));
+                let threads = threads.iter().filter(|waiting| !describe_user_frames(&waiting.stack).is_empty());
                 let threads = String::from_iter(threads.map(describe));
                 write!(
                     f,

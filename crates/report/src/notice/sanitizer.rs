@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 /// A notice names at most this many source files.
-const MAX_NAMED: usize = 5;
+const MAX_LISTED_SOURCE_FILES: usize = 5;
 
 /// A notice about a ThreadSanitizer configuration.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,7 +23,7 @@ pub enum SanitizerNotice {
 impl fmt::Display for SanitizerNotice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let SanitizerNotice::Exempt { functions, sources } = self;
-        let mut named: Vec<String> = sources.iter().take(MAX_NAMED).cloned().collect();
+        let mut named: Vec<String> = sources.iter().take(MAX_LISTED_SOURCE_FILES).cloned().collect();
         let more = (sources.len() - named.len()) as u64;
         named.extend((more > 0).then(|| count(more, "further file")));
         write!(

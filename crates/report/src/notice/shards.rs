@@ -13,14 +13,14 @@ pub enum Work {
     Tests,
     /// A list of inputs.
     Inputs,
-    /// The seeds of one hunt.
+    /// The random seeds with which one program is tested.
     Seeds,
-    /// The files of a scan.
+    /// The source files of a static analysis (`deadheat scan`).
     Files,
 }
 
 impl Work {
-    fn unit(self) -> &'static str {
+    fn sharded_item_noun(self) -> &'static str {
         match self {
             Work::Tests => "test",
             Work::Inputs => "input",
@@ -64,7 +64,7 @@ pub enum ShardNotice {
         /// The error that occurred when reading the store or record.
         why: String,
     },
-    /// The run of the finding with this id was in a damaged store.
+    /// The recorded run of the finding with this id is lost, because the shard's store that held it is damaged.
     NoRun(String),
     /// A shard ended with an error.
     Failed {
@@ -73,7 +73,7 @@ pub enum ShardNotice {
         /// The shard's error message.
         error: String,
     },
-    /// A program was scanned in this many slices.
+    /// The static analysis split the program into this many slices, and analysed each separately.
     Sliced(u32),
     /// No function matches this name of `--entry`.
     NoEntry(String),
@@ -81,7 +81,7 @@ pub enum ShardNotice {
 
 /// Why the shards in two stores do not belong to the same job.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Mismatch {
+pub enum ShardMismatch {
     /// The two stores divide different kinds of work.
     Work(Work, Work),
     /// The two stores come from different builds of this file.
@@ -100,16 +100,16 @@ impl From<ShardNotice> for Notice {
 
 impl Notice {
     /// Prefixes the notice with the numbers of the shards to which it applies.
-    pub fn of_shards(self, shards: Vec<u32>) -> Notice {
+    pub fn with_shard_prefix(self, shards: Vec<u32>) -> Notice {
         match self {
-            Notice::Counter(text) => Notice::Counter(format!("{}: {text}", numbers(&shards))),
-            notice => Notice::Text(format!("{}: {notice}", numbers(&shards))),
+            Notice::Counter(text) => Notice::Counter(format!("{}: {text}", format_shard_numbers(&shards))),
+            notice => Notice::Text(format!("{}: {notice}", format_shard_numbers(&shards))),
         }
     }
 }
 
 /// Formats shard numbers, as in `shard 2` or `shards 2, 5-9`.
-fn numbers(shards: &[u32]) -> String {
+fn format_shard_numbers(shards: &[u32]) -> String {
     let range = |range: &[u32]| match range {
         [first, .., last] => format!("{first}-{last}"),
         _ => range[0].to_string(),
@@ -134,7 +134,7 @@ impl fmt::Display for ShardNotice {
                 write!(f, "this is shard {} of {}, with ", shard.0, shard.1)?;
                 match work {
                     Work::Seeds => write!(f, "its own seeds")?,
-                    _ => write!(f, "{} of {}", units.0, count(units.1 as u64, work.unit()))?,
+                    _ => write!(f, "{} of {}", units.0, count(units.1 as u64, work.sharded_item_noun()))?,
                 }
                 write!(f, "; `deadheat merge` combines its store {store} with the others")
             }
@@ -143,7 +143,7 @@ impl fmt::Display for ShardNotice {
             }
             ShardNotice::Missing { shards, count } => {
                 let verb = if shards.len() == 1 { "is" } else { "are" };
-                write!(f, "{} of {count} {verb} missing", numbers(shards))
+                write!(f, "{} of {count} {verb} missing", format_shard_numbers(shards))
             }
             ShardNotice::NoStore(store) => write!(f, "{store} does not exist"),
             ShardNotice::Unfinished(store) => write!(
@@ -166,21 +166,26 @@ impl fmt::Display for ShardNotice {
     }
 }
 
-impl fmt::Display for Mismatch {
+impl fmt::Display for ShardMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Mismatch::Work(a, b) => write!(f, "one splits {}s and the other {}s", a.unit(), b.unit()),
-            Mismatch::Build(file) => write!(
+            ShardMismatch::Work(a, b) => write!(
+                f,
+                "one splits {}s and the other {}s",
+                a.sharded_item_noun(),
+                b.sharded_item_noun()
+            ),
+            ShardMismatch::Build(file) => write!(
                 f,
                 "they are of different builds of {file}; build once, and give every shard those files"
             ),
-            Mismatch::Count(a, b) => write!(f, "one is from a split into {a} shards and the other into {b}"),
-            Mismatch::Split(Work::Seeds) => f.write_str("they differ in the program, its input or --seed"),
-            Mismatch::Split(work) => write!(
+            ShardMismatch::Count(a, b) => write!(f, "one is from a split into {a} shards and the other into {b}"),
+            ShardMismatch::Split(Work::Seeds) => f.write_str("they differ in the program, its input or --seed"),
+            ShardMismatch::Split(work) => write!(
                 f,
                 "they have different {}s or split them differently; give every shard the same arguments and the same \
                  --shard-times",
-                work.unit()
+                work.sharded_item_noun()
             ),
         }
     }

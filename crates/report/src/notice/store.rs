@@ -1,11 +1,11 @@
-//! Notices about the store and the results in it.
+//! Notices about the store (the on-disk database of findings and test results) and the results in it.
 
 use super::Notice;
 use crate::words::count;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A notice about the store and the results in it.
+/// A notice about the store (the on-disk database of findings and test results) and the results in it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StoreNotice {
     /// These findings have no stored run. Each id comes with the command that replays its token.

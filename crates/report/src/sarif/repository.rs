@@ -9,8 +9,8 @@ use std::path::{Component, Path, PathBuf};
 /// The name that SARIF's `uriBaseId` uses for the root of the repository.
 pub(super) const BASE: &str = "%SRCROOT%";
 /// The environment variables in which GitHub Actions and GitLab CI give the directory of the checkout.
-const CI_VARIABLES: [&str; 2] = ["GITHUB_WORKSPACE", "CI_PROJECT_DIR"];
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+const CI_CHECKOUT_VARIABLES: [&str; 2] = ["GITHUB_WORKSPACE", "CI_PROJECT_DIR"];
+const URI_ESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'/')
     .remove(b'-')
     .remove(b'.')
@@ -30,7 +30,7 @@ impl Repository {
         let here = std::env::current_dir().unwrap_or_default();
         let sample = sample.and_then(|frame| frame.path().canonicalize().ok());
         let holds_sample = |root: &Path| sample.as_ref().is_none_or(|sample| sample.starts_with(root));
-        let of_ci = CI_VARIABLES
+        let of_ci = CI_CHECKOUT_VARIABLES
             .iter()
             .filter_map(|name| Path::new(&std::env::var_os(name)?).canonicalize().ok());
         let of_git = sample
@@ -52,20 +52,20 @@ impl Repository {
 
     /// The root of the repository as an absolute URI.
     pub fn uri(&self) -> String {
-        format!("file://{}", encoded(&self.root.join("")))
+        format!("file://{}", percent_encoded_path(&self.root.join("")))
     }
 
     /// The path of a frame's file relative to the repository root. `None` if the file is outside it or the frame has no line.
-    pub fn within(&self, frame: &Frame) -> Option<PathBuf> {
-        Some(locate(frame, &self.root)).filter(|path| path.is_relative() && frame.line > 0)
+    pub fn relative_path_of(&self, frame: &Frame) -> Option<PathBuf> {
+        Some(frame_path_from_root(frame, &self.root)).filter(|path| path.is_relative() && frame.line > 0)
     }
 
     /// The SARIF `artifactLocation` of a frame's file. A file outside the repository gets an absolute URI.
     pub fn artifact(&mut self, frame: &Frame) -> Value {
         let root = &self.root;
-        let located = || match locate(frame, root) {
-            path if path.is_absolute() => json!({ "uri": format!("file://{}", encoded(&path)) }),
-            path => json!({ "uri": encoded(&path), "uriBaseId": BASE }),
+        let located = || match frame_path_from_root(frame, root) {
+            path if path.is_absolute() => json!({ "uri": format!("file://{}", percent_encoded_path(&path)) }),
+            path => json!({ "uri": percent_encoded_path(&path), "uriBaseId": BASE }),
         };
         self.artifacts.entry(frame.path()).or_insert_with(located).clone()
     }
@@ -78,14 +78,14 @@ fn is_git_root(directory: &Path) -> bool {
 }
 
 /// The path of a frame's file relative to `root`, or its absolute path if it is outside `root`.
-fn locate(frame: &Frame, root: &Path) -> PathBuf {
+fn frame_path_from_root(frame: &Frame, root: &Path) -> PathBuf {
     let path = frame.path();
     let from_root = |path: PathBuf| path.strip_prefix(root).map_or(path.clone(), PathBuf::from);
     if let Ok(real) = path.canonicalize() {
         return from_root(real);
     }
     // The path was mapped with -ffile-prefix-map, or the program was built in another checkout.
-    let path = from_root(without_dots(&path));
+    let path = from_root(without_dot_components(&path));
     let names: Vec<_> = path
         .components()
         .filter(|part| matches!(part, Component::Normal(_)))
@@ -96,7 +96,7 @@ fn locate(frame: &Frame, root: &Path) -> PathBuf {
         .unwrap_or(path.clone())
 }
 
-fn without_dots(path: &Path) -> PathBuf {
+fn without_dot_components(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for part in path.components() {
         match part {
@@ -108,8 +108,8 @@ fn without_dots(path: &Path) -> PathBuf {
     plain
 }
 
-fn encoded(path: &Path) -> String {
-    percent_encode(path.as_os_str().as_encoded_bytes(), ESCAPED).to_string()
+fn percent_encoded_path(path: &Path) -> String {
+    percent_encode(path.as_os_str().as_encoded_bytes(), URI_ESCAPED_CHARACTERS).to_string()
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@ use crate::schema;
 use deadheat_model::FindingKind;
 use serde_json::{Value, json};
 
-const NEXT_STEPS: &str = "`deadheat replay ID` repeats the run, and `deadheat verify ID` checks a fix.";
+const REPLAY_AND_VERIFY_HINT: &str = "`deadheat replay ID` repeats the run, and `deadheat verify ID` checks a fix.";
 
 /// The title, the description and the usual remedy for a kind of finding.
-fn texts(kind: FindingKind) -> [&'static str; 3] {
+fn title_description_remedy(kind: FindingKind) -> [&'static str; 3] {
     match kind {
         FindingKind::DataRace => [
             "Data race",
@@ -54,8 +54,8 @@ fn texts(kind: FindingKind) -> [&'static str; 3] {
 
 /// The SARIF rule that describes a kind of finding.
 pub(super) fn rule(kind: FindingKind) -> Value {
-    let [title, description, remedy] = texts(kind);
-    let help = format!("{description} {remedy} {NEXT_STEPS}");
+    let [title, description, remedy] = title_description_remedy(kind);
+    let help = format!("{description} {remedy} {REPLAY_AND_VERIFY_HINT}");
     json!({
         "id": schema::name(&kind),
         "name": format!("{kind:?}"),

@@ -4,10 +4,10 @@ use crate::frame::Frame;
 use deadheat_model::Known;
 
 /// The directory of the dependency that a frame is in.
-fn root(frame: &Frame) -> Option<String> {
+fn dependency_root(frame: &Frame) -> Option<String> {
     let path = format!("/{}", frame.path().display());
     let marker = Known::Dependency
-        .names()
+        .name_patterns()
         .iter()
         .find(|directory| path.contains(**directory))?;
     let start = path.rfind(marker)? + marker.len();
@@ -18,9 +18,10 @@ fn root(frame: &Frame) -> Option<String> {
     Some(path[..start + names.filter(|name| name.ends_with('/')).map(str::len).sum::<usize>()].into())
 }
 
-/// If a stack is inside a generated test's scenario, sets `under_test` on the frames of the dependency that the operation calls directly.
+/// If a stack is inside an operation of a generated test, sets `under_test` on the frames of the dependency that the operation calls
+/// directly.
 pub fn mark_library(stack: &mut [Frame]) {
-    let Some(driver) = stack.iter().position(Frame::drives_scenario) else {
+    let Some(driver) = stack.iter().position(Frame::is_generated_test_driver) else {
         return;
     };
     let is_operation = |frame: &Frame| {
@@ -31,12 +32,12 @@ pub fn mark_library(stack: &mut [Frame]) {
     };
     let called = stack[..driver]
         .iter()
-        .rfind(|frame| frame.is_application() && !is_operation(frame));
-    let Some(library) = called.and_then(root) else {
+        .rfind(|frame| frame.is_user_or_dependency() && !is_operation(frame));
+    let Some(library) = called.and_then(dependency_root) else {
         return;
     };
     for frame in &mut stack[..driver] {
-        frame.under_test = root(frame).is_some_and(|own| own == library);
+        frame.under_test = dependency_root(frame).is_some_and(|own| own == library);
     }
 }
 

@@ -5,7 +5,7 @@ use crate::source::Sources;
 use std::path::{Path, PathBuf};
 
 /// The maximum number of lines that are copied from a generated test.
-const MAX_LINES: usize = 200;
+const MAX_COPIED_TEST_LINES: usize = 200;
 const INDENT: &str = "    ";
 
 /// Copies the test statement between these `lines` of `file`, and inserts `.scenario(..)` before its `.run()`. A relative `file` is looked
@@ -27,16 +27,18 @@ pub fn regression_test(
     let mut sources = Sources::default();
     let source = sources.lines("", path.to_str()?)?.get(..lines.1 as usize)?;
     // GCC gives the last line of a constructor.
-    let mut before = (0..source.len().min(lines.0 as usize)).rev().take(MAX_LINES);
+    let mut before = (0..source.len().min(lines.0 as usize))
+        .rev()
+        .take(MAX_COPIED_TEST_LINES);
     let first = before.find(|at| ["Test", "Pair"].iter().any(|name| source[*at].contains(name)))?;
-    with_scenario(
-        Some(&source[first..]).filter(|lines| lines.len() <= MAX_LINES)?,
+    test_source_with_scenario(
+        Some(&source[first..]).filter(|lines| lines.len() <= MAX_COPIED_TEST_LINES)?,
         scenario,
         file.ends_with(".rs"),
     )
 }
 
-fn with_scenario(lines: &[String], scenario: &str, is_rust: bool) -> Option<String> {
+fn test_source_with_scenario(lines: &[String], scenario: &str, is_rust: bool) -> Option<String> {
     let margin = |line: &String| line.len() - line.trim_start_matches([' ', '\t']).len();
     let (common, indent) = (margin(lines.first()?), if is_rust { INDENT } else { "" });
     let mut lines = Vec::from_iter(
@@ -68,7 +70,7 @@ mod tests {
     fn the_scenario_comes_before_run() {
         let lines = |text: &str| Vec::from_iter(text.lines().map(String::from));
         assert_eq!(
-            with_scenario(
+            test_source_with_scenario(
                 &lines("\t\tTest::new(f)\n\t\t\t.op(\"a\", g)\n\t\t\t.run()"),
                 "a() | a()",
                 true
@@ -77,9 +79,9 @@ mod tests {
             "#[test]\nfn regression() {\n    Test::new(f)\n    \t.op(\"a\", g)\n    \t.scenario(\"a() | a()\")\n    \t.run();\n}"
         );
         assert_eq!(
-            with_scenario(&lines("  test(f).run();"), "a()", false).unwrap(),
+            test_source_with_scenario(&lines("  test(f).run();"), "a()", false).unwrap(),
             "test(f).scenario(\"a()\").run();"
         );
-        assert_eq!(with_scenario(&lines("edited since"), "a()", true), None);
+        assert_eq!(test_source_with_scenario(&lines("edited since"), "a()", true), None);
     }
 }

@@ -1,22 +1,22 @@
-//! The scenario of a finding in words, for the terminal and the HTML page.
+//! Formats the scenario of a finding (the calls of a generated test and their results) for the terminal and the HTML page.
 
 use super::{Call, Exemption, Outcome, Scenario, Violation};
 use deadheat_api::protocol::{history, table};
 use std::collections::BTreeSet;
 
 /// The maximum number of serial outcomes that a report lists.
-const MAX_ALLOWED: usize = 6;
+const MAX_LISTED_SERIAL_OUTCOMES: usize = 6;
 /// The number of calls shown of a long prefix (the calls before the threads start): half from its start, half from its end.
-const MAX_PREFIX: usize = 6;
+const MAX_SHOWN_PREFIX_CALLS: usize = 6;
 /// The maximum number of characters shown of a call's result.
-const MAX_RESULT: usize = 60;
+const MAX_RESULT_CHARS: usize = 60;
 
-fn cell(call: &Call, outcome: &Outcome) -> String {
+fn format_call_outcome(call: &Call, outcome: &Outcome) -> String {
     let outcome = match outcome {
         Outcome::NotCalled => history::Outcome::NotCalled,
         Outcome::Pending => history::Outcome::Pending,
         Outcome::Panicked(_) => history::Outcome::Panicked(String::new()),
-        Outcome::Returned(result) => history::Outcome::Returned(match result.char_indices().nth(MAX_RESULT) {
+        Outcome::Returned(result) => history::Outcome::Returned(match result.char_indices().nth(MAX_RESULT_CHARS) {
             Some((end, _)) => format!("{}...", &result[..end]),
             None => result.clone(),
         }),
@@ -37,26 +37,33 @@ impl Violation {
 
 impl Scenario {
     /// The calls and their results, with one column for each thread.
-    pub(crate) fn table(&self) -> Vec<String> {
+    pub(crate) fn call_table_lines(&self) -> Vec<String> {
         let mut parts = vec![Vec::new(); self.threads.min(self.calls.len()) + 2];
         for call in &self.calls {
             let text = match call.outcome {
                 Outcome::Pending if self.violation != Some(Violation::Blocked) => format!("{}, unfinished", call.call),
-                _ => cell(call, &call.outcome),
+                _ => format_call_outcome(call, &call.outcome),
             };
             parts
                 .get_mut(call.part)
                 .into_iter()
                 .for_each(|cells| cells.push(text.clone()));
         }
-        if let Some(more) = parts[0].len().checked_sub(MAX_PREFIX).filter(|more| *more > 1) {
-            parts[0].splice(MAX_PREFIX / 2..MAX_PREFIX / 2 + more, [format!("({more} more calls)")]);
+        if let Some(more) = parts[0]
+            .len()
+            .checked_sub(MAX_SHOWN_PREFIX_CALLS)
+            .filter(|more| *more > 1)
+        {
+            parts[0].splice(
+                MAX_SHOWN_PREFIX_CALLS / 2..MAX_SHOWN_PREFIX_CALLS / 2 + more,
+                [format!("({more} more calls)")],
+            );
         }
         let constructor = self.text.split_once(": ").map(|(name, _)| format!("made by {name}"));
         constructor.into_iter().chain(table::lines(&parts)).collect()
     }
 
-    fn whose(&self, call: &Call) -> String {
+    fn caller_label(&self, call: &Call) -> String {
         match call.part {
             0 => "before".into(),
             part if part > self.threads => "after".into(),
@@ -65,7 +72,7 @@ impl Scenario {
     }
 
     /// Lists the results of serial runs, for the calls where some serial run differs from the failing execution. Empty without a violation.
-    pub(crate) fn serial_results(&self) -> Vec<String> {
+    pub(crate) fn serial_result_lines(&self) -> Vec<String> {
         let differs = |at: &usize| {
             self.allowed
                 .iter()
@@ -82,12 +89,12 @@ impl Scenario {
                 } else {
                     ""
                 };
-                cell(call, outcome) + returns
+                format_call_outcome(call, outcome) + returns
             };
             let part = |calls: &[(&Call, &Outcome)]| {
                 format!(
                     "{}: {}",
-                    self.whose(calls[0].0),
+                    self.caller_label(calls[0].0),
                     Vec::from_iter(calls.iter().map(describe)).join(", ")
                 )
             };
@@ -96,16 +103,16 @@ impl Scenario {
         let lines: BTreeSet<String> = self.allowed.iter().map(line).filter(|line| !line.is_empty()).collect();
         let more = lines
             .len()
-            .checked_sub(MAX_ALLOWED)
+            .checked_sub(MAX_LISTED_SERIAL_OUTCOMES)
             .filter(|more| *more > 0)
             .map(|more| format!("and {more} more"));
-        lines.into_iter().take(MAX_ALLOWED).chain(more).collect()
+        lines.into_iter().take(MAX_LISTED_SERIAL_OUTCOMES).chain(more).collect()
     }
 
     /// Explains why a serial run with the same results does not excuse the execution: real-time order, or a call that should have woken.
-    pub(crate) fn real_time(&self) -> Option<String> {
+    pub(crate) fn explain_serial_mismatch(&self) -> Option<String> {
         if let Some(call) = self.restarted.and_then(|at| self.calls.get(at)) {
-            let (whose, call) = (self.whose(call), &call.call);
+            let (whose, call) = (self.caller_label(call), &call.call);
             return Some(format!(
                 "`{call}` ({whose}) should have woken: the same call returns if it is started afresh"
             ));
@@ -113,7 +120,7 @@ impl Scenario {
         let name = |at: &usize| {
             self.calls
                 .get(*at)
-                .map(|call| format!("`{}` ({})", call.call, self.whose(call)))
+                .map(|call| format!("`{}` ({})", call.call, self.caller_label(call)))
         };
         let pairs = self
             .order
@@ -129,7 +136,10 @@ impl Scenario {
     }
 
     /// Advises which exemption to add to the test if the behaviour is intended. `others` are the scenarios of the bug's other findings.
-    pub(crate) fn hint<'a>(&'a self, others: impl Iterator<Item = &'a Scenario>) -> Option<String> {
+    pub(crate) fn hint_to_allow_intended_behaviour<'a>(
+        &'a self,
+        others: impl Iterator<Item = &'a Scenario>,
+    ) -> Option<String> {
         let line = |exemption: &Exemption| match exemption {
             Exemption::MayFail { operation, result } => format!("`.may_fail({operation:?}, {result:?})`"),
             Exemption::IgnoreResult { operation } => format!("`.ignore_result({operation:?})`"),

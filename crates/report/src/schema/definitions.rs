@@ -15,13 +15,13 @@ const FINDING_KINDS: [FindingKind; 8] = [
     FindingKind::Hang,
 ];
 const VERDICTS: [Verdict; 4] = [Verdict::Suspected, Verdict::Timing, Verdict::Real, Verdict::Harmful];
-const EVIDENCE: [Evidence; 4] = [
+const EVIDENCE_KINDS: [Evidence; 4] = [
     Evidence::Created,
     Evidence::Unordered,
     Evidence::Happened,
     Evidence::Observed,
 ];
-const HARM_KINDS: [HarmKind; 12] = [
+const FAILURE_KINDS: [HarmKind; 12] = [
     HarmKind::Signal,
     HarmKind::Assertion,
     HarmKind::Abort,
@@ -60,26 +60,26 @@ const MISUSE_KINDS: [MisuseKind; 21] = [
     MisuseKind::HeldInWrongContext,
 ];
 
-fn names<T: Serialize>(all: &[T]) -> Vec<serde_json::Value> {
+fn serialised_variants<T: Serialize>(all: &[T]) -> Vec<serde_json::Value> {
     all.iter().filter_map(|k| serde_json::to_value(k).ok()).collect()
 }
 
 pub(crate) fn finding_kind(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "enum": names(&FINDING_KINDS) })
+    json_schema!({ "enum": serialised_variants(&FINDING_KINDS) })
 }
 
 pub(crate) fn verdict(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "enum": names(&VERDICTS) })
+    json_schema!({ "enum": serialised_variants(&VERDICTS) })
 }
 
 pub(crate) fn evidence(_: &mut SchemaGenerator) -> Schema {
-    let mut all = names(&EVIDENCE);
+    let mut all = serialised_variants(&EVIDENCE_KINDS);
     all.push(serde_json::Value::Null);
     json_schema!({ "enum": all })
 }
 
 pub(crate) fn misuse_kind(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "enum": names(&MISUSE_KINDS) })
+    json_schema!({ "enum": serialised_variants(&MISUSE_KINDS) })
 }
 
 pub(crate) fn access_kind(_: &mut SchemaGenerator) -> Schema {
@@ -89,7 +89,7 @@ pub(crate) fn access_kind(_: &mut SchemaGenerator) -> Schema {
 pub(crate) fn harm(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": ["object", "null"],
-        "properties": { "kind": { "enum": names(&HARM_KINDS) }, "detail": { "type": "string" } },
+        "properties": { "kind": { "enum": serialised_variants(&FAILURE_KINDS) }, "detail": { "type": "string" } },
         "required": ["kind", "detail"]
     })
 }

@@ -16,7 +16,7 @@ pub(super) fn rules(text: &str) -> Vec<Rule> {
         }
         let (entry, category) = line.split_once('=').unwrap_or((line, ""));
         let (of, pattern) = match entry.split_once(':') {
-            Some(("fun", pattern)) => (Type::IgnoredFunction, function_pattern(pattern)),
+            Some(("fun", pattern)) => (Type::IgnoredFunction, demangle_function_pattern(pattern)),
             Some(("src" | "mainfile", pattern)) => (Type::IgnoredSource, pattern.replace("\\.", ".")),
             _ => continue,
         };
@@ -34,14 +34,14 @@ pub(super) fn rules(text: &str) -> Vec<Rule> {
 }
 
 /// Translates a pattern for mangled names into one for demangled names: `_ZN5cache5Table*` becomes `*cache::Table::*`.
-fn function_pattern(pattern: &str) -> String {
+fn demangle_function_pattern(pattern: &str) -> String {
     if !pattern.contains('*') {
         return names::normalised(&demangle(pattern));
     }
     let body = pattern.trim_matches('*');
     let mut rest = body.trim_start_matches("_Z").trim_start_matches(['N', 'K', 'L']);
     let mut parts = Vec::new();
-    while let Some((identifier, tail)) = length_prefixed(rest) {
+    while let Some((identifier, tail)) = split_length_prefixed_name(rest) {
         parts.push(identifier);
         rest = tail;
     }
@@ -53,7 +53,7 @@ fn function_pattern(pattern: &str) -> String {
     }
 }
 
-fn length_prefixed(text: &str) -> Option<(&str, &str)> {
+fn split_length_prefixed_name(text: &str) -> Option<(&str, &str)> {
     let (digits, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     rest.split_at_checked(digits.parse().ok()?)
 }
@@ -81,7 +81,7 @@ mod tests {
             ("_ZN5cache5Table*", "*cache::Table::*"),
             ("*5Table3get*", "*Table::get*"),
         ] {
-            assert_eq!(function_pattern(pattern), expected);
+            assert_eq!(demangle_function_pattern(pattern), expected);
         }
     }
 }

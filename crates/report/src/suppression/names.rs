@@ -9,29 +9,34 @@ use crate::source::Sources;
 use deadheat_model::{AccessKind, FindingKind, MisuseKind};
 
 /// `std::string` as other tools print it, after [`normalised`].
-const STRING_IN_FULL: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char>>";
+const EXPANDED_STD_STRING: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char>>";
 
 /// Sets of a finding's names (functions, files, modules, variables), each with the suppression types that are matched against it.
-type Names = Vec<(&'static [Type], Vec<String>)>;
+type NamesBySuppressionType = Vec<(&'static [Type], Vec<String>)>;
 
-pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
-    let mut all = Names::new();
-    let stacks = stacks(finding);
-    let mut anywhere = frame_names(stacks.iter().copied().flatten());
-    for created in threads(finding)
+pub(super) fn of(finding: &Finding, sources: &mut Sources) -> NamesBySuppressionType {
+    let mut all = NamesBySuppressionType::new();
+    let stacks = stacks_of_finding(finding);
+    let mut anywhere = matchable_names_of_frames(stacks.iter().copied().flatten());
+    for created in threads_of_finding(finding)
         .map(|thread| &thread.created)
         .filter(|stack| !stack.is_empty())
     {
-        anywhere.extend(frame_names(created));
+        anywhere.extend(matchable_names_of_frames(created));
         anywhere.push("pthread_create".into());
     }
-    all.push((&[Type::CalledFromLibrary], calling_modules(finding, sources)));
-    all.push((&[Type::Option], report_options(finding)));
-    let decisive = frame_names(deciding_stacks(finding).flatten());
+    all.push((&[Type::CalledFromLibrary], library_caller_modules(finding, sources)));
+    all.push((&[Type::Option], tsan_options_disabling_finding(finding)));
+    let decisive = matchable_names_of_frames(failure_cause_stacks(finding).flatten());
     // ThreadSanitizer's rules for races are those for uses after free, too.
     if finding.kind == FindingKind::DataRace || finding.freed.is_some() {
-        let mut top = frame_names(stacks.iter().filter_map(|stack| stack.first()));
-        top.extend(finding.accesses.iter().flat_map(|access| called_at(access, sources)));
+        let mut top = matchable_names_of_frames(stacks.iter().filter_map(|stack| stack.first()));
+        top.extend(
+            finding
+                .accesses
+                .iter()
+                .flat_map(|access| library_callee_names(access, sources)),
+        );
         top.extend(finding.freed.iter().flat_map(|_| DEALLOCATORS.map(String::from)));
         all.push((&[Type::Race, Type::RaceTop], top));
         let global = finding.object.iter().filter(|object| object.kind == "global");
@@ -52,12 +57,17 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
             return all;
         }
         FindingKind::SyncMisuse => {
-            anywhere.extend(finding.misuse.iter().flat_map(misused_calls));
-            finding.misuse.as_ref().map_or(&[], |misuse| type_of(misuse.kind))
+            anywhere.extend(finding.misuse.iter().flat_map(misused_function_names));
+            finding
+                .misuse
+                .as_ref()
+                .map_or(&[], |misuse| suppression_types_of_misuse(misuse.kind))
         }
         FindingKind::Deadlock | FindingKind::LostWakeup => {
             let waits = finding.blocked_threads().into_iter();
-            anywhere.extend(waits.flat_map(|thread| calls(thread.wants.kind(), &TAKING)));
+            anywhere.extend(
+                waits.flat_map(|thread| pthread_calls_for_object(thread.wants.kind(), &LOCK_OR_WAIT_FUNCTIONS)),
+            );
             &[Type::Deadlock]
         }
         FindingKind::Hang => &[Type::Hang, Type::Deadlock],
@@ -69,8 +79,10 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
         // A failure that depends on the order of two events is a race condition between them.
         all.push((&[Type::Race], decisive.clone()));
         anywhere.extend(decisive);
-        anywhere.extend(frame_names(finding.ended_at.iter().flat_map(|end| &end.stack)));
-        anywhere.extend(frame_names(finding.location().as_ref()));
+        anywhere.extend(matchable_names_of_frames(
+            finding.ended_at.iter().flat_map(|end| &end.stack),
+        ));
+        anywhere.extend(matchable_names_of_frames(finding.location().as_ref()));
         anywhere.extend(finding.harm.iter().map(|harm| harm.detail.clone()));
     }
     all.push((own_type, anywhere));
@@ -78,7 +90,7 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
 }
 
 /// The stacks of the events that decide a failure: the two swapped steps, each stale read or spurious wake-up, and the store that it missed.
-fn deciding_stacks(finding: &Finding) -> impl Iterator<Item = &[Frame]> {
+fn failure_cause_stacks(finding: &Finding) -> impl Iterator<Item = &[Frame]> {
     let stale_reads = finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads);
     let operations = stale_reads.flat_map(|read| std::iter::once(&read.load).chain(&read.missed));
     let swapped = finding.swapped_stacks().into_iter();
@@ -86,13 +98,13 @@ fn deciding_stacks(finding: &Finding) -> impl Iterator<Item = &[Frame]> {
 }
 
 /// The modules whose calls of library functions take part in a finding. A module's own accesses do not count.
-fn calling_modules(finding: &Finding, sources: &mut Sources) -> Vec<String> {
+fn library_caller_modules(finding: &Finding, sources: &mut Sources) -> Vec<String> {
     let is_call = |access: &&Access| {
         let is_string_function = |name: &String| name.starts_with("mem") || name.starts_with("str");
         access.call.is_some()
             || access.sync_object
             || access.kind == AccessKind::Free
-            || called_at(access, sources).iter().any(is_string_function)
+            || library_callee_names(access, sources).iter().any(is_string_function)
     };
     let accesses = finding.accesses.iter().filter(is_call).map(|access| &access.stack);
     let misuse = finding.misuse.iter().flat_map(|misuse| [&misuse.stack, &misuse.taken]);
@@ -111,8 +123,8 @@ pub(super) const REPORT_OPTIONS: [&str; 4] = [
     "report_mutex_bugs",
 ];
 
-/// The options that turn the report of this finding off.
-fn report_options(finding: &Finding) -> Vec<String> {
+/// The ThreadSanitizer options that can turn off the report of this finding.
+fn tsan_options_disabling_finding(finding: &Finding) -> Vec<String> {
     let [bugs, atomic_races, destroy_locked, mutex_bugs] = REPORT_OPTIONS;
     let is_race = finding.kind == FindingKind::DataRace;
     let has = |property: fn(&Access) -> bool| finding.accesses.iter().any(property);
@@ -122,7 +134,7 @@ fn report_options(finding: &Finding) -> Vec<String> {
         }
         _ if is_race || finding.freed.is_some() => &[bugs],
         Some(MisuseKind::DestroyHeld) => &[bugs, destroy_locked],
-        Some(kind) if type_of(kind) == [Type::Mutex] => &[bugs, mutex_bugs],
+        Some(kind) if suppression_types_of_misuse(kind) == [Type::Mutex] => &[bugs, mutex_bugs],
         Some(_) => &[bugs],
         None => &[],
     };
@@ -134,12 +146,12 @@ pub(super) fn normalised(name: &str) -> String {
     name.replace("> >", ">>").replace("> >", ">>")
 }
 
-fn frame_names<'a>(frames: impl IntoIterator<Item = &'a Frame>) -> Vec<String> {
+fn matchable_names_of_frames<'a>(frames: impl IntoIterator<Item = &'a Frame>) -> Vec<String> {
     let mut names = Vec::new();
     for frame in frames {
         names.extend([normalised(&frame.function), frame.file.clone(), frame.module.clone()]);
         if frame.function.contains("std::string") {
-            names.push(normalised(&frame.function.replace("std::string", STRING_IN_FULL)));
+            names.push(normalised(&frame.function.replace("std::string", EXPANDED_STD_STRING)));
         }
         if !frame.directory.is_empty() {
             names.push(frame.path().display().to_string());
@@ -152,7 +164,7 @@ const DEALLOCATORS: [&str; 3] = ["free", "operator delete(void*)", "operator del
 
 /// The names of the library function that makes an access on behalf of its caller, such as `memcpy`. If the compiler did not record the
 /// function, its name is read from the source line of the call.
-fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
+fn library_callee_names(access: &Access, sources: &mut Sources) -> Vec<String> {
     let mut names = Vec::new();
     if access.kind == AccessKind::Free {
         names.extend(DEALLOCATORS.map(String::from));
@@ -181,21 +193,21 @@ fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
 }
 
 /// The pthread functions that perform one operation, such as unlocking, for each kind of synchronisation object.
-type Calls = [(&'static str, &'static [&'static str]); 4];
+type PthreadCallsByObjectKind = [(&'static str, &'static [&'static str]); 4];
 
-const TAKING: Calls = [
+const LOCK_OR_WAIT_FUNCTIONS: PthreadCallsByObjectKind = [
     ("mutex", &["pthread_mutex_lock"]),
     ("read-write lock", &["pthread_rwlock_rdlock", "pthread_rwlock_wrlock"]),
     ("spin lock", &["pthread_spin_lock"]),
     ("condition variable", &["pthread_cond_wait"]),
 ];
-const RELEASING: Calls = [
+const UNLOCK_OR_SIGNAL_FUNCTIONS: PthreadCallsByObjectKind = [
     ("mutex", &["pthread_mutex_unlock"]),
     ("read-write lock", &["pthread_rwlock_unlock"]),
     ("spin lock", &["pthread_spin_unlock"]),
     ("condition variable", &["pthread_cond_signal", "pthread_cond_broadcast"]),
 ];
-const DESTROYING: Calls = [
+const DESTROY_FUNCTIONS: PthreadCallsByObjectKind = [
     ("mutex", &["pthread_mutex_destroy"]),
     ("read-write lock", &["pthread_rwlock_destroy"]),
     ("spin lock", &["pthread_spin_destroy"]),
@@ -203,7 +215,7 @@ const DESTROYING: Calls = [
 ];
 
 /// Looks up the function names in `calls` for `object`, a description that starts with the object's kind, such as `mutex`.
-fn calls(object: &str, calls: &Calls) -> Vec<String> {
+fn pthread_calls_for_object(object: &str, calls: &PthreadCallsByObjectKind) -> Vec<String> {
     let of_kind = calls.iter().filter(|(kind, _)| object.starts_with(kind));
     of_kind
         .flat_map(|(_, names)| *names)
@@ -211,17 +223,21 @@ fn calls(object: &str, calls: &Calls) -> Vec<String> {
         .collect()
 }
 
-fn misused_calls(misuse: &Misuse) -> Vec<String> {
+fn misused_function_names(misuse: &Misuse) -> Vec<String> {
     use MisuseKind::*;
     let object = misuse.object.as_ref().map_or("", |object| &object.kind);
     let mut names = match misuse.kind {
-        UnlockByAnother | UnlockUnlocked | UnlockWrongMode => calls(object, &RELEASING),
-        LockHeld => calls(object, &TAKING),
-        HeldInWrongContext => vec!["__tsan_check_no_mutexes_held".into()],
-        DestroyHeld | DestroyAwaited => calls(object, &DESTROYING),
-        UseDestroyed | UseUninitialised | UseAfterReturn => {
-            [calls(object, &TAKING), calls(object, &RELEASING)].concat()
+        UnlockByAnother | UnlockUnlocked | UnlockWrongMode => {
+            pthread_calls_for_object(object, &UNLOCK_OR_SIGNAL_FUNCTIONS)
         }
+        LockHeld => pthread_calls_for_object(object, &LOCK_OR_WAIT_FUNCTIONS),
+        HeldInWrongContext => vec!["__tsan_check_no_mutexes_held".into()],
+        DestroyHeld | DestroyAwaited => pthread_calls_for_object(object, &DESTROY_FUNCTIONS),
+        UseDestroyed | UseUninitialised | UseAfterReturn => [
+            pthread_calls_for_object(object, &LOCK_OR_WAIT_FUNCTIONS),
+            pthread_calls_for_object(object, &UNLOCK_OR_SIGNAL_FUNCTIONS),
+        ]
+        .concat(),
         WaitUnheld | TwoMutexes => vec!["pthread_cond_wait".into(), "pthread_cond_timedwait".into()],
         JoinJoined | JoinJoining | JoinDetached => vec!["pthread_join".into()],
         DetachDetached | DetachJoined => vec!["pthread_detach".into()],
@@ -230,16 +246,16 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
         StackOfHeld | EndHolding | ExitHolding | ThreadLeak | HandlerSpoilsErrno => Vec::new(),
     };
     if object == "read-write lock" {
-        names.extend(annotations(misuse.kind).iter().map(|name| name.to_string()));
+        names.extend(annotation_functions(misuse.kind).iter().map(|name| name.to_string()));
     }
     if !misuse.taken.is_empty() {
-        names.extend(calls(object, &TAKING));
+        names.extend(pthread_calls_for_object(object, &LOCK_OR_WAIT_FUNCTIONS));
     }
     names
 }
 
 /// The annotation functions whose calls can commit this kind of misuse on an annotated lock.
-fn annotations(kind: MisuseKind) -> &'static [&'static str] {
+fn annotation_functions(kind: MisuseKind) -> &'static [&'static str] {
     use MisuseKind::*;
     match kind {
         LockHeld => &["AnnotateRWLockAcquired", "__tsan_mutex_post_lock"],
@@ -249,7 +265,7 @@ fn annotations(kind: MisuseKind) -> &'static [&'static str] {
     }
 }
 
-fn type_of(kind: MisuseKind) -> &'static [Type] {
+fn suppression_types_of_misuse(kind: MisuseKind) -> &'static [Type] {
     use MisuseKind::*;
     match kind {
         JoinJoined | JoinJoining | JoinDetached | DetachDetached | DetachJoined | ThreadLeak => &[Type::Thread],
@@ -259,7 +275,7 @@ fn type_of(kind: MisuseKind) -> &'static [Type] {
 }
 
 /// The stacks of a finding's accesses, blocked threads, tasks, misuse and use after free.
-fn stacks(finding: &Finding) -> Vec<&Vec<Frame>> {
+fn stacks_of_finding(finding: &Finding) -> Vec<&Vec<Frame>> {
     let misuse = finding.misuse.iter().flat_map(|m| [&m.stack, &m.taken]);
     let waiting = finding.threads.iter().map(|t| &t.stack);
     let accesses = finding.accesses.iter().map(|a| &a.stack);
@@ -273,7 +289,7 @@ fn stacks(finding: &Finding) -> Vec<&Vec<Frame>> {
         .collect()
 }
 
-fn threads(finding: &Finding) -> impl Iterator<Item = &Thread> {
+fn threads_of_finding(finding: &Finding) -> impl Iterator<Item = &Thread> {
     let misuse = finding.misuse.iter().flat_map(|m| [Some(&m.thread), m.other.as_ref()]);
     let waiting = finding.threads.iter().map(|t| &t.thread);
     let accesses = finding.accesses.iter().map(|a| &a.thread);

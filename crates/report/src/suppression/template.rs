@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 /// A template is indexed by at most this many bytes of its longest literal part.
-const KEY_BYTES: usize = 32;
+const MAX_INDEX_KEY_BYTES: usize = 32;
 
 /// Indexes each template by a substring that any match must contain. A lookup is linear in the name, however many templates exist.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ impl Index {
         let parts = body.split('$').next().unwrap_or_default().split('*');
         let longest = parts.max_by_key(|part| part.len()).unwrap_or_default().as_bytes();
         // Generated names share their namespaces and differ at the end.
-        let text = &longest[longest.len().saturating_sub(KEY_BYTES)..];
+        let text = &longest[longest.len().saturating_sub(MAX_INDEX_KEY_BYTES)..];
         self.lengths.insert(text.len());
         self.by_text.entry(text.into()).or_default().push(number);
     }

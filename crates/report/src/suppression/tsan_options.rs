@@ -1,11 +1,11 @@
 //! Options in the form of `TSAN_OPTIONS`: `name=value`, separated by blanks, colons or commas unless these are quoted.
 
-use crate::text_file::{self, MIB, Problem};
+use crate::text_file::{self, MIB, TextFileProblem};
 use std::io::ErrorKind;
 use std::path::Path;
 
 /// The maximum number of `include=` files, which may include each other.
-const MAX_INCLUDES: usize = 16;
+const MAX_INCLUDED_FILES: usize = 16;
 
 /// Options from one or more texts. A later value replaces an earlier one, and unknown names are accepted.
 #[derive(Clone, Debug, Default)]
@@ -38,12 +38,12 @@ impl TsanOptions {
                 continue;
             }
             self.includes += 1;
-            if self.includes > MAX_INCLUDES {
+            if self.includes > MAX_INCLUDED_FILES {
                 return Err(format!(
-                    "{value}: more than {MAX_INCLUDES} included files; do they include each other?"
+                    "{value}: more than {MAX_INCLUDED_FILES} included files; do they include each other?"
                 ));
             }
-            let is_missing = |problem: &Problem| matches!(problem, Problem::Io(e) if e.kind() == ErrorKind::NotFound);
+            let is_missing = |problem: &TextFileProblem| matches!(problem, TextFileProblem::Io(e) if e.kind() == ErrorKind::NotFound);
             match text_file::read(&directory.join(value), MIB) {
                 Ok(text) => self.read(&text, directory)?,
                 Err(error) if name == "include_if_exists" && is_missing(&error.problem) => {}

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::path::Path;
 
 /// The bytes of `endbr64`, and the prefix `bnd`. Either may precede the jump in a procedure linkage table.
-const PREFIXES: [&[u8]; 2] = [&[0xf3, 0x0f, 0x1e, 0xfa], &[0xf2]];
+const PLT_JUMP_PREFIXES: [&[u8]; 2] = [&[0xf3, 0x0f, 0x1e, 0xfa], &[0xf2]];
 
 /// The imported symbols of an ELF file, and the means to read its code.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Imports {
         read().unwrap_or_default()
     }
 
-    fn bytes<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
+    fn read_bytes_at<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
         let (range, position) = self.segments.iter().find(|(range, _)| range.contains(&address))?;
         let mut bytes = [0; N];
         std::os::unix::fs::FileExt::read_exact_at(self.file.as_ref()?, &mut bytes, position + address - range.start)
@@ -53,12 +53,12 @@ impl Imports {
     /// The symbol of the function that the call with this return address calls.
     pub(super) fn called_before(&self, address: u64) -> Option<&str> {
         let target = |end: u64, distance: [u8; 4]| end.wrapping_add_signed(i32::from_le_bytes(distance).into());
-        let slot = match self.bytes(address.checked_sub(6)?)? {
+        let slot = match self.read_bytes_at(address.checked_sub(6)?)? {
             [0xff, 0x15, a, b, c, d] => target(address, [a, b, c, d]),
             [_, 0xe8, a, b, c, d] => {
                 let entry = target(address, [a, b, c, d]);
-                let code: [u8; 11] = self.bytes(entry)?;
-                let jump = PREFIXES
+                let code: [u8; 11] = self.read_bytes_at(entry)?;
+                let jump = PLT_JUMP_PREFIXES
                     .iter()
                     .fold(&code[..], |rest, prefix| rest.strip_prefix(*prefix).unwrap_or(rest));
                 let [0xff, 0x25, a, b, c, d, ..] = *jump else {

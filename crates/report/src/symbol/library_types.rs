@@ -30,7 +30,7 @@ impl LibraryTypes {
         }
         if entry.tag() == gimli::DW_TAG_subprogram
             && let Some(name) = namespace.filter(|name| !self.is_library.contains_key(*name))
-            && let Some(frame) = declaration(debug, unit, entry)
+            && let Some(frame) = declaring_file(debug, unit, entry)
         {
             // Every file has an anonymous namespace of its own.
             let is_library = !frame.of_user() && !name.starts_with('(');
@@ -38,7 +38,7 @@ impl LibraryTypes {
         }
     }
 
-    fn library_of(&self, unit: &Unit, of: UnitOffset) -> Option<&str> {
+    fn library_namespace_of_type(&self, unit: &Unit, of: UnitOffset) -> Option<&str> {
         let offset = of.to_debug_info_offset(&unit.header)?;
         let after = self.changes.partition_point(|(start, _)| *start <= offset);
         let name = self.changes[..after].last()?.1.as_deref()?;
@@ -46,8 +46,8 @@ impl LibraryTypes {
     }
 
     /// Whether a type belongs to a library rather than to the user's code.
-    pub(super) fn is_library(&self, debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
-        self.library_of(unit, of).is_some() || is_class_of_library(debug, unit, of)
+    pub(super) fn is_library_type(&self, debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
+        self.library_namespace_of_type(unit, of).is_some() || is_class_in_library_file(debug, unit, of)
     }
 
     /// The name of the part of `variable` that `steps` lead to, omitting members of library types. `None` if the full name is unchanged.
@@ -57,8 +57,8 @@ impl LibraryTypes {
         let mut indices = String::new();
         for step in steps {
             let library = self
-                .library_of(unit, step.within)
-                .or_else(|| is_class_of_library(debug, unit, step.within).then_some(""));
+                .library_namespace_of_type(unit, step.within)
+                .or_else(|| is_class_in_library_file(debug, unit, step.within).then_some(""));
             let is_public = matches!(step.text.as_str(), ".first" | ".second");
             if step.text.starts_with('[') {
                 match &library_type {
@@ -71,7 +71,7 @@ impl LibraryTypes {
                     if library.is_empty() {
                         own
                     } else {
-                        names::library_type(library, &own)
+                        names::library_type_name(library, &own)
                     }
                 }));
             } else if !step.text.is_empty() {
@@ -88,18 +88,18 @@ impl LibraryTypes {
 }
 
 /// Whether a class is declared in a library's file. This recognises classes without a namespace, such as Qt's.
-fn is_class_of_library(debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
+fn is_class_in_library_file(debug: &Debug, unit: &Unit, of: UnitOffset) -> bool {
     let class = unit
         .entry(of)
         .ok()
         .filter(|entry| entry.tag() == gimli::DW_TAG_class_type);
     class
-        .and_then(|entry| declaration(debug, unit, &entry))
+        .and_then(|entry| declaring_file(debug, unit, &entry))
         .is_some_and(|frame| !frame.of_user())
 }
 
 /// The source file that declares a DWARF entry, as a frame.
-fn declaration(debug: &Debug, unit: &Unit, entry: &Entry) -> Option<Frame> {
+fn declaring_file(debug: &Debug, unit: &Unit, entry: &Entry) -> Option<Frame> {
     let AttributeValue::FileIndex(index) = entry.attr_value(gimli::DW_AT_decl_file)? else {
         return None;
     };

@@ -22,13 +22,13 @@ impl Variables {
             fields.extend(
                 structures
                     .iter()
-                    .filter_map(|structure| self.python_field(unit, structure, offset)),
+                    .filter_map(|structure| self.python_type_and_field_name(unit, structure, offset)),
             );
         }
         fields
     }
 
-    fn python_field(&self, unit: &Unit, structure: &Entry, offset: u64) -> Option<(String, String)> {
+    fn python_type_and_field_name(&self, unit: &Unit, structure: &Entry, offset: u64) -> Option<(String, String)> {
         let path = |offset| {
             String::from_iter(
                 types::path(&self.debug, unit, structure.offset(), offset)

@@ -4,9 +4,9 @@ use anstyle::{AnsiColor, Style};
 use deadheat_model::Verdict;
 
 pub const BOLD: Style = Style::new().bold();
-pub const DIM: Style = Style::new().dimmed();
-pub const GUTTER: Style = AnsiColor::Blue.on_default().bold();
-pub const MARK: Style = AnsiColor::Red.on_default().bold();
+pub const DIMMED: Style = Style::new().dimmed();
+pub const LINE_NUMBER_STYLE: Style = AnsiColor::Blue.on_default().bold();
+pub const SOURCE_MARK_STYLE: Style = AnsiColor::Red.on_default().bold();
 
 pub fn colour(verdict: Verdict) -> Style {
     match verdict {

@@ -3,7 +3,7 @@
 use super::style::{BOLD, colour, paint};
 use crate::cause::{self, Group};
 use crate::conclusion::Conclusion;
-use crate::concurrency::Concurrency;
+use crate::concurrency::ConcurrencyCoverage;
 use crate::document::Report;
 use crate::finding::Finding;
 use crate::options::Options;
@@ -15,7 +15,7 @@ use deadheat_model::Verdict;
 use std::fmt::{Result, Write};
 
 /// The most untested functions that are listed without `--verbose`.
-const MAX_UNTESTED: usize = 10;
+const MAX_LISTED_UNTESTED_FUNCTIONS: usize = 10;
 
 pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Options) -> Result {
     let groups = cause::grouped(shown.iter().copied());
@@ -31,28 +31,28 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
         }
         out.push('\n');
     }
-    out.push_str(&test_line::summary(
+    out.push_str(&test_line::format_test_summary(
         &report.tests,
         !options.tests_printed,
         options.verbose,
     ));
     let stats = &report.stats;
     let last_line = Conclusion::of(report, options).map(|conclusion| (conclusion.details, conclusion.line));
-    totals(out, report, options, last_line.is_some())?;
-    work(out, stats, last_line.is_none())?;
+    write_finding_totals(out, report, options, last_line.is_some())?;
+    write_run_statistics(out, stats, last_line.is_none())?;
     for line in baseline::lines(report) {
         writeln!(out, "{}", printable(&line))?;
     }
     stats
         .concurrency
         .iter()
-        .try_for_each(|coverage| concurrency(out, coverage, options))?;
+        .try_for_each(|coverage| write_concurrency_coverage(out, coverage, options))?;
     let (weaker, notices): (Vec<_>, Vec<_>) = report
         .notices
         .iter()
         .cloned()
         .partition(crate::notice::Notice::is_weaker_mode);
-    for note in crate::notice::for_terminal(&notices, options.verbose) {
+    for note in crate::notice::texts_to_print(&notices, options.verbose) {
         writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
     }
     let (details, line) = last_line.unzip();
@@ -75,8 +75,9 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     line.map_or(Ok(()), |line| writeln!(out, "{}", paint(BOLD, line)))
 }
 
-/// Counts the findings. After a search, the pairs that it has tried in vain are counted only on request.
-fn totals(out: &mut String, report: &Report, options: &Options, is_search: bool) -> Result {
+/// Writes the numbers of findings by verdict. After a search, candidates that it tried and could not prove are counted only with
+/// `--suspected` or `--verbose`.
+fn write_finding_totals(out: &mut String, report: &Report, options: &Options, is_search: bool) -> Result {
     let (bugs, reproduced) = (report.count(Verdict::Real), report.count(Verdict::Timing));
     let unproven = |finding: &Finding| finding.verdict == Verdict::Suspected;
     let groups = Vec::from_iter(report.groups().into_iter().filter(|group| unproven(group.main())));
@@ -95,7 +96,7 @@ fn totals(out: &mut String, report: &Report, options: &Options, is_search: bool)
     }];
     parts.extend((reproduced > bugs).then(|| count((reproduced - bugs) as u64, "timing assumption")));
     let are_all_listed = options.suspected
-        || counted == report.count_observed()
+        || counted == report.count_unproven_failing_causes()
         || (bugs == 0 || options.verbose)
             && groups
                 .iter()
@@ -110,8 +111,9 @@ fn totals(out: &mut String, report: &Report, options: &Options, is_search: bool)
     write!(out, "{}", parts.join(", "))
 }
 
-/// The rest of the line of totals. Candidates are counted once in a report: here only if it has no last line to do that.
-fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
+/// Ends the line of totals with the runs, the time and any reason for stopping early. Race candidates are counted here only if
+/// `with_candidates`; otherwise the report's last line counts them.
+fn write_run_statistics(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
     let mut parts = Vec::new();
     if with_candidates && (stats.schedules > 0 || stats.candidates > 0) {
         parts.push(count(stats.candidates.into(), "candidate"));
@@ -122,7 +124,11 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
     parts.extend((stats.suppressed > 0).then(|| format!("{} suppressed", stats.suppressed)));
     let separator = if parts.is_empty() { "" } else { "; " };
     writeln!(out, "{separator}{}", parts.join(", "))?;
-    let Some(why) = stats.stopped.as_ref().map(|stop| printable_lines(&stop.for_terminal())) else {
+    let Some(why) = stats
+        .stopped
+        .as_ref()
+        .map(|stop| printable_lines(&stop.terminal_text()))
+    else {
         return Ok(());
     };
     if stats.complete.get() {
@@ -134,8 +140,11 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
     }
 }
 
-fn concurrency(out: &mut String, coverage: &Concurrency, options: &Options) -> Result {
-    let (untested, runs) = (coverage.functions.untested(), count(coverage.measured.into(), "run"));
+fn write_concurrency_coverage(out: &mut String, coverage: &ConcurrencyCoverage, options: &Options) -> Result {
+    let (untested, runs) = (
+        coverage.functions.untested_functions(),
+        count(coverage.measured.into(), "run"),
+    );
     write!(out, "concurrency coverage of {runs}")?;
     if coverage.stopped > 0 {
         write!(out, " ({} not measured)", coverage.stopped)?;
@@ -145,7 +154,11 @@ fn concurrency(out: &mut String, coverage: &Concurrency, options: &Options) -> R
         out,
         ": {functions} never ran beside some function that uses the same state"
     )?;
-    let listed = if options.verbose { untested.len() } else { MAX_UNTESTED };
+    let listed = if options.verbose {
+        untested.len()
+    } else {
+        MAX_LISTED_UNTESTED_FUNCTIONS
+    };
     for one in untested.iter().take(listed) {
         let (at, names) = (&one.at, one.never_beside.iter().take(3));
         let mut names = Vec::from_iter(names.map(|other| &*other.function)).join(", ");

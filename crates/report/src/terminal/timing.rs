@@ -1,4 +1,4 @@
-//! The short list of timing assumptions, which follows the other findings.
+//! The short list of timing assumptions (failures that occur only if a thread stalls), which follows the other findings.
 
 use super::style::{BOLD, colour, paint};
 use crate::cause::Group;
@@ -9,13 +9,13 @@ use deadheat_model::{HarmKind, Verdict};
 use std::collections::BTreeSet;
 use std::fmt::{Result, Write};
 
-/// Whether a finding gets only its lines in this list. One that fails the run is printed in full.
+/// Whether a finding appears only in the short list of timing assumptions. A finding that makes the command fail is printed in full.
 pub fn is_brief(finding: &Finding, options: &Options) -> bool {
     let counts = options.fail_on.is_some_and(|least| least.0 <= Verdict::Timing);
     finding.verdict == Verdict::Timing && !options.verbose && !counts
 }
 
-/// Lists the groups, if there are any.
+/// Lists the timing assumptions, with one entry for each group of findings that share a cause. Writes nothing if there are none.
 pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Result {
     let Some(first) = groups.first().map(Group::main) else {
         return Ok(());
@@ -29,7 +29,7 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
             out,
             "  {head}, {}: {}",
             words::stall(&main).unwrap_or_default(),
-            failure(&main)
+            one_line_failure(&main)
         )?;
         for reason in &main.reasons {
             writeln!(out, "    {}", reading::printable(reason))?;
@@ -41,19 +41,19 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
             .map(String::as_str)
             .collect();
         if !tests.is_empty() {
-            let tests = test_result::named_by_finding(&Vec::from_iter(tests));
+            let tests = test_result::format_tests_of_finding(&Vec::from_iter(tests));
             writeln!(out, "    {}", reading::printable(&tests))?;
         }
     }
     let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
-    match options.is_stored(&first.id) {
+    match options.is_finding_stored(&first.id) {
         false => writeln!(out, "  --verbose shows them in full\n"),
         true => writeln!(out, "  --verbose shows them in full; replay: {}\n", paint(BOLD, replay)),
     }
 }
 
-/// The failure in one line, with its place.
-fn failure(finding: &Finding) -> String {
+/// Describes the finding's failure in one line, with its message or source location.
+fn one_line_failure(finding: &Finding) -> String {
     let Some(harm) = &finding.harm else {
         return words::title(finding).into();
     };

@@ -3,7 +3,7 @@
 use crate::finding::{Finding, Frame};
 use crate::notice::{Limit, Notice, SanitizerNotice};
 use crate::reading::printable;
-use crate::test_result::Reason;
+use crate::test_result::TestStatusReason;
 use crate::words::count;
 use deadheat_model::Harm;
 use std::fmt;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// How the new build's run under the default schedule fails.
 #[derive(Clone, Debug)]
-pub struct Failure {
+pub struct DefaultScheduleFailure {
     /// The kind and the details of the failure.
     pub harm: Harm,
     /// The lines of the run's output that describe the failure.
@@ -21,7 +21,7 @@ pub struct Failure {
 
 /// A reason why a finding's absence from the new build does not show that it is fixed. JSON has it as a sentence.
 #[derive(Clone, Debug)]
-pub enum Obstacle {
+pub enum VerificationObstacle {
     /// The executable is gone.
     NoProgram(PathBuf),
     /// The build system has no test of this name.
@@ -50,49 +50,49 @@ pub enum Obstacle {
     /// The statements of a race were not checked, and the set of functions that are exempt from detection has changed.
     Exempt,
     /// No run of the new build passes.
-    Fails(Option<Failure>),
+    Fails(Option<DefaultScheduleFailure>),
     /// A generated test fails without any concurrency.
     FailsSerially,
     /// The program does not terminate. The value is the time limit that stopped it, if any.
     Endless(Option<Duration>),
 }
 
-impl Obstacle {
+impl VerificationObstacle {
     /// Whether the test was executed and checked despite this obstacle.
-    pub(super) fn has_run(&self) -> bool {
+    pub(super) fn was_test_executed(&self) -> bool {
         matches!(
             self,
-            Obstacle::Fails(_) | Obstacle::FailsSerially | Obstacle::Endless(_)
+            VerificationObstacle::Fails(_) | VerificationObstacle::FailsSerially | VerificationObstacle::Endless(_)
         )
     }
 }
 
-impl fmt::Display for Obstacle {
+impl fmt::Display for VerificationObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const RESTORE: &str = "Restore the test, or check its successor with `deadheat test`";
+        const RESTORE_TEST_ADVICE: &str = "Restore the test, or check its successor with `deadheat test`";
         match self {
-            Obstacle::NoProgram(file) => write!(
+            VerificationObstacle::NoProgram(file) => write!(
                 f,
                 "{} no longer exists. Build it, or name the new build after `--`",
                 printable(&file.to_string_lossy())
             ),
-            Obstacle::NotListed(name) => {
+            VerificationObstacle::NotListed(name) => {
                 write!(
                     f,
-                    "the build system no longer has a test `{}`. {RESTORE}",
+                    "the build system no longer has a test `{}`. {RESTORE_TEST_ADVICE}",
                     printable(name)
                 )
             }
-            Obstacle::Disabled(name) => write!(f, "the test `{}` is now disabled", printable(name)),
-            Obstacle::Configured => {
+            VerificationObstacle::Disabled(name) => write!(f, "the test `{}` is now disabled", printable(name)),
+            VerificationObstacle::Configured => {
                 f.write_str("the configuration file skips its test. Remove that entry, or pass --no-config")
             }
-            Obstacle::NoTestCase => write!(
+            VerificationObstacle::NoTestCase => write!(
                 f,
-                "its command selects no test case any more, so the test was renamed, removed or disabled. {RESTORE}"
+                "its command selects no test case any more, so the test was renamed, removed or disabled. {RESTORE_TEST_ADVICE}"
             ),
-            Obstacle::SkipsItself => f.write_str("its test is now ignored or skips itself"),
-            Obstacle::CodeNotExecuted {
+            VerificationObstacle::SkipsItself => f.write_str("its test is now ignored or skips itself"),
+            VerificationObstacle::CodeNotExecuted {
                 function,
                 threads,
                 before,
@@ -103,29 +103,31 @@ impl fmt::Display for Obstacle {
                 printable(function),
                 count(*threads as u64, "thread")
             ),
-            Obstacle::Suppressed(rule) => write!(
+            VerificationObstacle::Suppressed(rule) => write!(
                 f,
                 "the suppression {} hides it. Remove that rule, and verify again",
                 printable(rule)
             ),
-            Obstacle::Uninstrumented(library) => write!(
+            VerificationObstacle::Uninstrumented(library) => write!(
                 f,
                 "{} is no longer instrumented. Rebuild it with deadheat's compilers",
                 printable(library)
             ),
-            Obstacle::Exempt => f.write_str(
+            VerificationObstacle::Exempt => f.write_str(
                 "its statements were not checked, and no_sanitize or an ignorelist exempts other functions than before",
             ),
-            Obstacle::Fails(None) => f.write_str("no run of the program passes, and no other finding explains that"),
-            Obstacle::Fails(Some(failure)) => write!(
+            VerificationObstacle::Fails(None) => {
+                f.write_str("no run of the program passes, and no other finding explains that")
+            }
+            VerificationObstacle::Fails(Some(failure)) => write!(
                 f,
                 "no run of the program passes ({}), and no other finding explains that",
-                printable(&Reason::Fails(failure.harm.clone()).to_string())
+                printable(&TestStatusReason::Fails(failure.harm.clone()).to_string())
             ),
-            Obstacle::FailsSerially => {
+            VerificationObstacle::FailsSerially => {
                 f.write_str("the generated test fails even when its operations run one at a time")
             }
-            Obstacle::Endless(limit) => {
+            VerificationObstacle::Endless(limit) => {
                 f.write_str("the program does not end")?;
                 limit.iter().try_for_each(|limit| write!(f, " within {limit:.0?}"))
             }
@@ -133,13 +135,13 @@ impl fmt::Display for Obstacle {
     }
 }
 
-impl serde::Serialize for Obstacle {
+impl serde::Serialize for VerificationObstacle {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-fn stacks(finding: &Finding) -> Vec<&[Frame]> {
+fn stacks_of_finding(finding: &Finding) -> Vec<&[Frame]> {
     let accesses = finding.accesses.iter().map(|access| &access.stack[..]);
     let waiting = finding.blocked_threads().into_iter().map(|thread| &thread.stack[..]);
     let misused = finding.misuse.iter().map(|misuse| &misuse.stack[..]);
@@ -148,8 +150,8 @@ fn stacks(finding: &Finding) -> Vec<&[Frame]> {
 }
 
 /// The functions on a finding's stacks that were not inlined and contain the user's code, innermost first.
-pub fn entered_functions(finding: &Finding) -> Vec<&str> {
-    let calls = stacks(finding).into_iter();
+pub fn non_inlined_user_functions(finding: &Finding) -> Vec<&str> {
+    let calls = stacks_of_finding(finding).into_iter();
     let calls = calls.flat_map(|stack| stack.split_inclusive(|frame| !frame.inlined));
     let outermost = calls
         .filter(|call| call.iter().any(Frame::of_user))
@@ -159,7 +161,7 @@ pub fn entered_functions(finding: &Finding) -> Vec<&str> {
 }
 
 /// Finds what now hides a finding from detection, by comparing the notices of the `new` search with those of the `old` one that found it.
-pub fn newly_hidden(finding: &Finding, old: &[Notice], new: &[Notice]) -> Option<Obstacle> {
+pub fn find_new_detection_obstacle(finding: &Finding, old: &[Notice], new: &[Notice]) -> Option<VerificationObstacle> {
     let frames = finding.accesses.iter().filter_map(|access| access.stack.first());
     let has_access = |library: &&String| {
         let is_in = |frame: &Frame| Path::new(&frame.module).file_name() == Path::new(library).file_name();
@@ -168,10 +170,14 @@ pub fn newly_hidden(finding: &Finding, old: &[Notice], new: &[Notice]) -> Option
     // Stored notices are sentences.
     let is_new = |notice: &&Notice| !old.iter().any(|old| old.to_string() == notice.to_string());
     new.iter().filter(is_new).find_map(|notice| match notice {
-        Notice::Limit(Limit::UninstrumentedLibraries(libraries)) => {
-            libraries.iter().find(has_access).cloned().map(Obstacle::Uninstrumented)
+        Notice::Limit(Limit::UninstrumentedLibraries(libraries)) => libraries
+            .iter()
+            .find(has_access)
+            .cloned()
+            .map(VerificationObstacle::Uninstrumented),
+        Notice::Sanitizer(SanitizerNotice::Exempt { .. }) if !finding.accesses.is_empty() => {
+            Some(VerificationObstacle::Exempt)
         }
-        Notice::Sanitizer(SanitizerNotice::Exempt { .. }) if !finding.accesses.is_empty() => Some(Obstacle::Exempt),
         _ => None,
     })
 }

@@ -10,29 +10,29 @@ use std::path::{Path, PathBuf};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, value};
 
 #[derive(Deserialize)]
-struct Metadata {
-    packages: Vec<Member>,
+struct CargoWorkspaceMetadata {
+    packages: Vec<CargoWorkspaceMember>,
     target_directory: PathBuf,
     workspace_root: PathBuf,
 }
 
 #[derive(Deserialize)]
-struct Member {
+struct CargoWorkspaceMember {
     name: String,
     edition: String,
     manifest_path: PathBuf,
-    dependencies: Vec<Dependency>,
+    dependencies: Vec<CargoMetadataDependency>,
     features: BTreeMap<String, Vec<String>>,
-    targets: Vec<Target>,
+    targets: Vec<CargoMemberTarget>,
 }
 
 #[derive(Deserialize)]
-struct Target {
+struct CargoMemberTarget {
     kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
-struct Dependency {
+struct CargoMetadataDependency {
     name: String,
     rename: Option<String>,
     req: String,
@@ -47,32 +47,33 @@ struct Dependency {
 }
 
 /// The user's Cargo package, against which a reproducer is built.
-pub(super) struct Package {
+pub(super) struct UserCargoPackage {
     pub directory: PathBuf,
     pub target_directory: PathBuf,
     workspace_root: PathBuf,
-    member: Member,
+    member: CargoWorkspaceMember,
 }
 
-impl Package {
-    pub fn read(manifest: &Path, offline: bool) -> Result<Package, Error> {
-        let manifest = manifest.canonicalize().map_err(Error::io(manifest))?;
+impl UserCargoPackage {
+    pub fn from_manifest(manifest: &Path, offline: bool) -> Result<UserCargoPackage, Error> {
+        let manifest = manifest.canonicalize().map_err(Error::io_at_path(manifest))?;
         let directory = manifest.parent().unwrap_or(&manifest).to_owned();
-        let output = super::cargo("metadata", &directory, offline)
+        let output = super::cargo_command("metadata", &directory, offline)
             .args(["--no-deps", "--format-version=1", "--manifest-path"])
             .arg(&manifest)
             .output()
-            .map_err(Error::io("cargo"))?;
-        let metadata: Metadata = serde_json::from_slice(&output.stdout)
+            .map_err(Error::io_at_path("cargo"))?;
+        let metadata: CargoWorkspaceMetadata = serde_json::from_slice(&output.stdout)
             .map_err(|_| Error::Package(String::from_utf8_lossy(&output.stderr).into()))?;
-        let is_named = |member: &Member| member.manifest_path.canonicalize().is_ok_and(|own| own == manifest);
+        let is_named =
+            |member: &CargoWorkspaceMember| member.manifest_path.canonicalize().is_ok_and(|own| own == manifest);
         let member = metadata.packages.into_iter().find(is_named).ok_or_else(|| {
             Error::Package(format!(
                 "{} has no package. Name the manifest of a member.",
                 manifest.display()
             ))
         })?;
-        Ok(Package {
+        Ok(UserCargoPackage {
             directory,
             target_directory: metadata.target_directory,
             workspace_root: metadata.workspace_root,
@@ -80,10 +81,11 @@ impl Package {
         })
     }
 
-    pub fn write_scratch(&self, scratch: &Path, test: &str) -> Result<(), Error> {
-        let write =
-            |name: &str, text: &[u8]| fs::write(scratch.join(name), text).map_err(Error::io(scratch.join(name)));
-        write("Cargo.toml", self.manifest()?.to_string().as_bytes())?;
+    pub fn write_scratch_package(&self, scratch: &Path, test: &str) -> Result<(), Error> {
+        let write = |name: &str, text: &[u8]| {
+            fs::write(scratch.join(name), text).map_err(Error::io_at_path(scratch.join(name)))
+        };
+        write("Cargo.toml", self.scratch_manifest()?.to_string().as_bytes())?;
         write(
             "Cargo.lock",
             &fs::read(self.workspace_root.join("Cargo.lock")).unwrap_or_default(),
@@ -91,7 +93,7 @@ impl Package {
         write("reproducer.rs", test.as_bytes())
     }
 
-    fn manifest(&self) -> Result<DocumentMut, Error> {
+    fn scratch_manifest(&self) -> Result<DocumentMut, Error> {
         let parse = |text: &str| {
             text.parse::<DocumentMut>()
                 .map_err(|error| Error::Package(error.to_string()))
@@ -102,7 +104,7 @@ impl Package {
         )?;
         manifest["package"]["edition"] = value(self.member.edition.as_str().max("2018"));
         let root = self.workspace_root.join("Cargo.toml");
-        let root = parse(&fs::read_to_string(&root).map_err(Error::io(&root))?)?;
+        let root = parse(&fs::read_to_string(&root).map_err(Error::io_at_path(&root))?)?;
         if let Some(resolver) = ["workspace", "package"]
             .iter()
             .find_map(|table| root.get(table)?.get("resolver"))
@@ -131,7 +133,7 @@ impl Package {
                 let (owner, feature) = feature.split_once('/')?;
                 (owner.trim_end_matches('?') == key).then_some(feature)
             });
-            let entry = value(dependency.entry(features));
+            let entry = value(dependency.manifest_entry(features));
             match &dependency.target {
                 Some(platform) => manifest["target"][platform][table][key] = entry,
                 None => manifest[table][key] = entry,
@@ -159,8 +161,8 @@ impl Package {
     }
 }
 
-impl Dependency {
-    fn entry<'a>(&'a self, more_features: impl Iterator<Item = &'a str>) -> InlineTable {
+impl CargoMetadataDependency {
+    fn manifest_entry<'a>(&'a self, more_features: impl Iterator<Item = &'a str>) -> InlineTable {
         let mut entry = InlineTable::new();
         entry.insert("package", self.name.as_str().into());
         entry.insert("default-features", self.uses_default_features.into());

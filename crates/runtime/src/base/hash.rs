@@ -5,16 +5,16 @@
 pub struct FixedState;
 
 /// The deterministic hasher that [`FixedState`] builds.
-pub struct FixedHasher(u64);
+pub struct DeterministicHasher(u64);
 
 impl core::hash::BuildHasher for FixedState {
-    type Hasher = FixedHasher;
-    fn build_hasher(&self) -> FixedHasher {
-        FixedHasher(0)
+    type Hasher = DeterministicHasher;
+    fn build_hasher(&self) -> DeterministicHasher {
+        DeterministicHasher(0)
     }
 }
 
-impl core::hash::Hasher for FixedHasher {
+impl core::hash::Hasher for DeterministicHasher {
     fn finish(&self) -> u64 {
         self.0
     }

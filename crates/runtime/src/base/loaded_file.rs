@@ -22,7 +22,7 @@ const STT_GNU_IFUNC: u8 = 10;
 const R_X86_64_64: u64 = 1;
 const R_X86_64_GLOB_DAT: u64 = 6;
 const R_X86_64_JUMP_SLOT: u64 = 7;
-const PAGE: u64 = 4096;
+const PAGE_SIZE: u64 = 4096;
 
 /// An executable or shared library that the dynamic loader has mapped. Its tables stay mapped while no other thread runs.
 pub struct LoadedFile {
@@ -33,21 +33,21 @@ pub struct LoadedFile {
 }
 
 /// A relocation: a memory slot that the dynamic loader fills with the address of a symbol.
-pub struct Reference {
+pub struct SymbolRelocation {
     /// The symbol's name.
     pub name: &'static CStr,
     /// The address of the slot that the loader fills.
     pub slot: u64,
     /// Whether the slot is in the global offset table rather than in a variable.
-    pub is_in_table: bool,
+    pub is_in_got: bool,
     /// Whether only calls use the slot (a PLT slot), so that the loader may fill it lazily at the first call.
-    pub is_call: bool,
+    pub is_plt_slot: bool,
     index: u64,
     symbol: Elf64_Sym,
 }
 
-unsafe extern "C" fn collect(info: *mut dl_phdr_info, _size: usize, files: *mut c_void) -> c_int {
-    // SAFETY: the loader's structure, and the vector that `all` passed.
+unsafe extern "C" fn collect_loaded_file(info: *mut dl_phdr_info, _size: usize, files: *mut c_void) -> c_int {
+    // SAFETY: the loader's structure, and the vector that `list_all` passed.
     unsafe {
         let info = &*info;
         let name = c_string(info.dlpi_name).rsplit(|byte| *byte == b'/').next();
@@ -60,14 +60,14 @@ unsafe extern "C" fn collect(info: *mut dl_phdr_info, _size: usize, files: *mut 
     0
 }
 
-impl Reference {
+impl SymbolRelocation {
     /// Whether the relocation refers to a function that the file does not define.
     pub fn is_imported_function(&self) -> bool {
         self.symbol.st_shndx == 0 && matches!(self.symbol.st_info & 0xf, STT_FUNC | STT_GNU_IFUNC)
     }
 
     /// The address that the slot currently holds.
-    pub fn value(&self) -> u64 {
+    pub fn slot_value(&self) -> u64 {
         // SAFETY: the loader has relocated this place.
         unsafe { (self.slot as *const u64).read_unaligned() }
     }
@@ -75,25 +75,26 @@ impl Reference {
 
 impl LoadedFile {
     /// Lists all loaded files, the executable first.
-    pub fn all() -> Vec<LoadedFile> {
+    pub fn list_all() -> Vec<LoadedFile> {
         let mut files: Vec<LoadedFile> = Vec::new();
         // SAFETY: the callback gets our vector back.
-        unsafe { images::each(collect, (&raw mut files).cast()) };
+        unsafe { images::each(collect_loaded_file, (&raw mut files).cast()) };
         files
     }
 
-    fn segments(&self, kind: u32) -> impl Iterator<Item = Range<u64>> {
+    fn segments_of_type(&self, kind: u32) -> impl Iterator<Item = Range<u64>> {
         let of_kind = self.headers.iter().filter(move |header| header.p_type == kind);
         of_kind.map(|header| self.bias + header.p_vaddr..self.bias + header.p_vaddr + header.p_memsz)
     }
 
     /// Whether the address lies in one of the file's segments.
-    pub fn contains(&self, address: u64) -> bool {
-        self.segments(libc::PT_LOAD).any(|segment| segment.contains(&address))
+    pub fn contains_address(&self, address: u64) -> bool {
+        self.segments_of_type(libc::PT_LOAD)
+            .any(|segment| segment.contains(&address))
     }
 
     /// Whether the address lies in one of the file's executable segments.
-    pub fn is_code(&self, address: u64) -> bool {
+    pub fn is_code_address(&self, address: u64) -> bool {
         let holds = |header: &Elf64_Phdr| address.wrapping_sub(self.bias + header.p_vaddr) < header.p_memsz;
         let mut code = self.headers.iter().filter(|header| header.p_flags & libc::PF_X != 0);
         code.any(|header| header.p_type == libc::PT_LOAD && holds(header))
@@ -102,7 +103,7 @@ impl LoadedFile {
     /// The file's GNU build ID.
     pub fn build_id(&self) -> Option<&'static [u8]> {
         const NT_GNU_BUILD_ID: u32 = 3;
-        self.segments(libc::PT_NOTE).find_map(|segment| {
+        self.segments_of_type(libc::PT_NOTE).find_map(|segment| {
             // SAFETY: notes lie in a loaded segment.
             let mut notes = unsafe {
                 core::slice::from_raw_parts(segment.start as *const u8, (segment.end - segment.start) as usize)
@@ -119,8 +120,8 @@ impl LoadedFile {
         })
     }
 
-    fn dynamic(&self, tag: u64) -> Option<u64> {
-        let entries = self.segments(libc::PT_DYNAMIC).next()?.step_by(16);
+    fn dynamic_entry_value(&self, tag: u64) -> Option<u64> {
+        let entries = self.segments_of_type(libc::PT_DYNAMIC).next()?.step_by(16);
         // SAFETY: entries of the mapped dynamic section.
         let entries = entries.map(|at| unsafe { (at as *const [u64; 2]).read() });
         let found = entries.take_while(|entry| entry[0] != 0).find(|entry| entry[0] == tag);
@@ -128,14 +129,17 @@ impl LoadedFile {
     }
 
     /// The address of the table with this dynamic tag. The loader relocates the entry in place, except in a read-only dynamic section.
-    fn table(&self, tag: u64) -> Option<u64> {
-        self.dynamic(tag)
+    fn dynamic_table_address(&self, tag: u64) -> Option<u64> {
+        self.dynamic_entry_value(tag)
             .map(|value| if value < self.bias { self.bias + value } else { value })
     }
 
     /// Returns a function that maps an index to the file's dynamic symbol and its name.
-    fn symbols(&self) -> Option<impl Fn(u64) -> (&'static CStr, Elf64_Sym)> {
-        let (symbols, strings) = (self.table(DT_SYMTAB)?, self.table(DT_STRTAB)?);
+    fn symbol_lookup_by_index(&self) -> Option<impl Fn(u64) -> (&'static CStr, Elf64_Sym)> {
+        let (symbols, strings) = (
+            self.dynamic_table_address(DT_SYMTAB)?,
+            self.dynamic_table_address(DT_STRTAB)?,
+        );
         // SAFETY: indices come from the file's own hash table and relocations.
         Some(move |index: u64| unsafe {
             let symbol = (symbols as *const Elf64_Sym).add(index as usize).read();
@@ -147,13 +151,13 @@ impl LoadedFile {
     }
 
     /// The dynamic symbols that the file defines, each with its address.
-    pub fn definitions(&self) -> impl Iterator<Item = (&'static [u8], u64)> {
+    pub fn defined_symbols(&self) -> impl Iterator<Item = (&'static [u8], u64)> {
         // SAFETY: the file's hash table.
         let count = self
-            .table(DT_GNU_HASH)
+            .dynamic_table_address(DT_GNU_HASH)
             .map_or(0, |hash| unsafe { images::covered(hash) });
         let symbols = self
-            .symbols()
+            .symbol_lookup_by_index()
             .into_iter()
             .flat_map(move |symbol| (0..count.into()).map(symbol));
         let defined = symbols.filter(|(_, symbol)| symbol.st_shndx != 0);
@@ -161,9 +165,14 @@ impl LoadedFile {
     }
 
     /// The file's relocation slots that hold the address of a symbol.
-    pub fn references(&self) -> impl Iterator<Item = Reference> {
-        let symbol = self.symbols();
-        let table = |(start, size)| Some(self.table(start)?..self.table(start)? + self.dynamic(size)?);
+    pub fn symbol_relocations(&self) -> impl Iterator<Item = SymbolRelocation> {
+        let symbol = self.symbol_lookup_by_index();
+        let table = |(start, size)| {
+            Some(
+                self.dynamic_table_address(start)?
+                    ..self.dynamic_table_address(start)? + self.dynamic_entry_value(size)?,
+            )
+        };
         let tables = [(DT_RELA, DT_RELASZ), (DT_JMPREL, DT_PLTRELSZ)].map(table);
         let entries = tables.into_iter().flatten().flat_map(|table| table.step_by(24));
         entries.filter_map(move |at| {
@@ -175,11 +184,11 @@ impl LoadedFile {
                 .as_ref()
                 .filter(|_| is_in_table || kind == R_X86_64_64 && addend == 0)?;
             let (name, symbol) = symbol(index);
-            Some(Reference {
+            Some(SymbolRelocation {
                 name,
                 slot: self.bias + offset,
-                is_in_table,
-                is_call: kind == R_X86_64_JUMP_SLOT,
+                is_in_got: is_in_table,
+                is_plt_slot: kind == R_X86_64_JUMP_SLOT,
                 index,
                 symbol,
             })
@@ -187,11 +196,14 @@ impl LoadedFile {
     }
 
     /// The library name and the symbol version that a relocation requires.
-    pub fn needed_version(&self, reference: &Reference) -> Option<(&'static [u8], &'static CStr)> {
-        let (strings, mut need) = (self.table(DT_STRTAB)?, self.table(DT_VERNEED)?);
+    pub fn required_symbol_version(&self, reference: &SymbolRelocation) -> Option<(&'static [u8], &'static CStr)> {
+        let (strings, mut need) = (
+            self.dynamic_table_address(DT_STRTAB)?,
+            self.dynamic_table_address(DT_VERNEED)?,
+        );
         // SAFETY: the file's own tables. Both kinds of entry have four words, of which the last is the distance to the next.
         unsafe {
-            let wanted = (self.table(DT_VERSYM)? as *const u16)
+            let wanted = (self.dynamic_table_address(DT_VERSYM)? as *const u16)
                 .add(reference.index as usize)
                 .read()
                 & 0x7fff;
@@ -210,7 +222,7 @@ impl LoadedFile {
     }
 
     /// Writes `value` into a relocation slot. Returns false if the slot lies in memory that cannot be made writable.
-    pub fn write(&self, slot: u64, value: u64) -> bool {
+    pub fn write_relocation_slot(&self, slot: u64, value: u64) -> bool {
         let is_writable = |header: &Elf64_Phdr| {
             let offset = slot.wrapping_sub(self.bias + header.p_vaddr);
             header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_W != 0 && offset < header.p_memsz
@@ -218,18 +230,19 @@ impl LoadedFile {
         if !self.headers.iter().any(is_writable) {
             return false;
         }
-        let page = slot & !(PAGE - 1);
+        let page = slot & !(PAGE_SIZE - 1);
         // The loader protects the whole pages of this segment.
-        let mut protected = self.segments(libc::PT_GNU_RELRO);
-        let is_protected = protected.any(|range| range.start & !(PAGE - 1) <= page && page + PAGE <= range.end);
+        let mut protected = self.segments_of_type(libc::PT_GNU_RELRO);
+        let is_protected =
+            protected.any(|range| range.start & !(PAGE_SIZE - 1) <= page && page + PAGE_SIZE <= range.end);
         // SAFETY: a slot of this file's table, whose page gets its protection back.
         unsafe {
-            if is_protected && sys!(libc::SYS_mprotect, page, PAGE, libc::PROT_READ | libc::PROT_WRITE) != 0 {
+            if is_protected && sys!(libc::SYS_mprotect, page, PAGE_SIZE, libc::PROT_READ | libc::PROT_WRITE) != 0 {
                 return false;
             }
             (slot as *mut u64).write_unaligned(value);
             if is_protected {
-                sys!(libc::SYS_mprotect, page, PAGE, libc::PROT_READ);
+                sys!(libc::SYS_mprotect, page, PAGE_SIZE, libc::PROT_READ);
             }
         }
         true

@@ -4,7 +4,7 @@ use crate::base::sys::sys;
 use core::ops::Range;
 
 /// A line of `/proc/self/maps`.
-pub struct Mapping<'a> {
+pub struct MemoryMapping<'a> {
     pub range: Range<u64>,
     /// The `PROT_*` flags.
     pub protection: i32,
@@ -15,8 +15,8 @@ pub struct Mapping<'a> {
     pub name: &'a [u8],
 }
 
-impl Mapping<'_> {
-    fn parse(line: &[u8]) -> Option<Mapping<'_>> {
+impl MemoryMapping<'_> {
+    fn parse(line: &[u8]) -> Option<MemoryMapping<'_>> {
         let number = |digits: &[u8]| u64::from_str_radix(core::str::from_utf8(digits).ok()?, 16).ok();
         let mut fields = line.splitn(6, |byte| *byte == b' ');
         let mut bounds = fields.next()?.split(|byte| *byte == b'-');
@@ -26,7 +26,7 @@ impl Mapping<'_> {
             (b'w', libc::PROT_WRITE),
             (b'x', libc::PROT_EXEC),
         ];
-        Some(Mapping {
+        Some(MemoryMapping {
             range: number(bounds.next()?)?..number(bounds.next()?)?,
             protection: flags
                 .iter()
@@ -41,7 +41,7 @@ impl Mapping<'_> {
 }
 
 /// Calls `visit` with each mapping, in ascending order, until it returns false.
-pub fn each(mut visit: impl FnMut(Mapping<'_>) -> bool) {
+pub fn each(mut visit: impl FnMut(MemoryMapping<'_>) -> bool) {
     // SAFETY: a terminated path.
     let file = unsafe {
         sys!(
@@ -61,7 +61,9 @@ pub fn each(mut visit: impl FnMut(Mapping<'_>) -> bool) {
             .iter()
             .rposition(|byte| *byte == b'\n')
             .map_or(cut, |at| at + 1);
-        let mut mappings = buffer[..whole].split(|byte| *byte == b'\n').filter_map(Mapping::parse);
+        let mut mappings = buffer[..whole]
+            .split(|byte| *byte == b'\n')
+            .filter_map(MemoryMapping::parse);
         if got <= 0 || !mappings.all(&mut visit) {
             break;
         }
@@ -73,7 +75,7 @@ pub fn each(mut visit: impl FnMut(Mapping<'_>) -> bool) {
 }
 
 /// Applies `describe` to the mapping that contains an address. `None` if the address is not mapped.
-pub fn at<T>(address: u64, describe: impl Fn(Mapping<'_>) -> T) -> Option<T> {
+pub fn at<T>(address: u64, describe: impl Fn(MemoryMapping<'_>) -> T) -> Option<T> {
     let mut found = None;
     each(|mapping| {
         found = mapping.range.contains(&address).then(|| describe(mapping));
@@ -85,7 +87,7 @@ pub fn at<T>(address: u64, describe: impl Fn(Mapping<'_>) -> T) -> Option<T> {
 /// The argument of the `PROCMAP_QUERY` ioctl, which asks the kernel about one mapping (`struct procmap_query`).
 #[repr(C)]
 #[derive(Default)]
-struct Query {
+struct ProcmapQuery {
     size: u64,
     flags: u64,
     address: u64,
@@ -98,21 +100,21 @@ struct Query {
 }
 
 /// `PROCMAP_QUERY`: `_IOWR('f', 17, struct procmap_query)`.
-pub const QUERY: u64 = 3 << 30 | (size_of::<Query>() as u64) << 16 | 0x66 << 8 | 17;
+pub const PROCMAP_QUERY: u64 = 3 << 30 | (size_of::<ProcmapQuery>() as u64) << 16 | 0x66 << 8 | 17;
 
 /// The range of the mapping that contains an address, if the kernel supports `PROCMAP_QUERY` (Linux 6.11). This avoids reading all of
 /// `/proc/self/maps`, which costs more than starting a thread.
 pub fn asked(address: u64) -> Option<Range<u64>> {
-    let mut query = Query {
-        size: size_of::<Query>() as u64,
+    let mut query = ProcmapQuery {
+        size: size_of::<ProcmapQuery>() as u64,
         address,
-        ..Query::default()
+        ..ProcmapQuery::default()
     };
     // SAFETY: a path with its end, a descriptor of ours, and a structure that says its size.
     let answered = unsafe {
         let path = c"/proc/self/maps".as_ptr();
         let file = sys!(libc::SYS_open, path, libc::O_RDONLY | libc::O_CLOEXEC);
-        let answered = file >= 0 && sys!(libc::SYS_ioctl, file, QUERY, &raw mut query) == 0;
+        let answered = file >= 0 && sys!(libc::SYS_ioctl, file, PROCMAP_QUERY, &raw mut query) == 0;
         sys!(libc::SYS_close, file);
         answered
     };

@@ -5,11 +5,11 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use deadheat_wire::record::{Notice, Record};
 
-static NOT_MODELLED: Held<Vec<(&'static str, u64)>> = Held::new(Vec::new());
+static UNMODELLED_CALL_COUNTS: Held<Vec<(&'static str, u64)>> = Held::new(Vec::new());
 
 /// Counts a call that is executed although the scheduler does not model it.
 pub fn not_modelled(call: &'static str) {
-    let calls = &mut *NOT_MODELLED.borrow_mut();
+    let calls = &mut *UNMODELLED_CALL_COUNTS.borrow_mut();
     match calls.iter_mut().find(|c| c.0 == call) {
         Some(known) => known.1 += 1,
         None => calls.push((call, 1)),
@@ -17,8 +17,8 @@ pub fn not_modelled(call: &'static str) {
 }
 
 /// Writes a notice for each unmodelled function that was called, with its number of calls.
-pub fn notices() {
-    for (call, count) in core::mem::take(&mut *NOT_MODELLED.borrow_mut()) {
+pub fn report_unmodelled_calls() {
+    for (call, count) in core::mem::take(&mut *UNMODELLED_CALL_COUNTS.borrow_mut()) {
         crate::base::report::write(&Record::Notice(Notice::NotModelled {
             call: call.to_string(),
             count,

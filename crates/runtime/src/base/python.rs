@@ -7,7 +7,7 @@ use core::mem::MaybeUninit;
 /// The character data of a Python `str`.
 #[derive(Clone, Copy)]
 #[repr(C)]
-pub struct Text {
+pub struct PythonStrData {
     pub data: *const u8,
     pub len: u32,
     /// The number of bytes per character.
@@ -20,15 +20,15 @@ pub struct Text {
 pub struct PythonFrame {
     /// An address in the C stack frame of the evaluation loop that runs this Python frame.
     pub anchor: u64,
-    pub function: Text,
-    pub file: Text,
+    pub function: PythonStrData,
+    pub file: PythonStrData,
     pub line: u32,
 }
 
 /// The description of the Python interpreter that deadheat's Python launcher passes to the runtime.
 #[derive(Clone, Copy)]
 #[repr(C)]
-pub struct Interpreter {
+pub struct PythonInterpreterInfo {
     /// The start and the length of the code of `libpython`. The field `launcher` has the same for the launcher.
     pub code: [u64; 2],
     pub launcher: [u64; 2],
@@ -41,7 +41,7 @@ pub struct Interpreter {
 }
 
 /// The Python interpreter of this process. All fields are zero if the program is not Python.
-pub static INTERPRETER: Shared<Cell<Interpreter>> = Shared::cell(Interpreter {
+pub static INTERPRETER: Shared<Cell<PythonInterpreterInfo>> = Shared::cell(PythonInterpreterInfo {
     code: [0; 2],
     launcher: [0; 2],
     gil: 0,
@@ -70,7 +70,7 @@ pub fn is_internal(pc: u64) -> bool {
 }
 
 /// The innermost Python frames of the thread with this stack. The launcher lists them without entering the runtime.
-pub fn list_frames((low, high): (u64, u64), buffer: &mut [MaybeUninit<PythonFrame>]) -> &[PythonFrame] {
+pub fn list_python_frames((low, high): (u64, u64), buffer: &mut [MaybeUninit<PythonFrame>]) -> &[PythonFrame] {
     let Some(list) = INTERPRETER.get().frames else {
         return &[];
     };

@@ -24,17 +24,17 @@ pub fn plan() -> Option<&'static Plan> {
     PLAN.get()
 }
 
-static IN_START_UP: AtomicBool = AtomicBool::new(true);
+static IN_SINGLE_THREADED_START_UP: AtomicBool = AtomicBool::new(true);
 
 /// Whether the program has not created a thread or process yet.
 #[inline(always)]
 pub fn in_start_up() -> bool {
-    IN_START_UP.load(Relaxed)
+    IN_SINGLE_THREADED_START_UP.load(Relaxed)
 }
 
 /// Marks the end of the program's single-threaded start-up. Returns false if it had already ended.
-pub fn leave_start_up() -> bool {
-    IN_START_UP.swap(false, Relaxed)
+pub fn end_single_threaded_start_up() -> bool {
+    IN_SINGLE_THREADED_START_UP.swap(false, Relaxed)
 }
 
 /// The value of an environment variable, including its terminating NUL.
@@ -59,7 +59,7 @@ pub unsafe fn variable(mut environment: *const *const c_char, name: &str) -> Opt
 ///
 /// # Safety
 /// `environment` is a null-terminated array of C strings.
-pub unsafe fn is_controlled(environment: *const *const c_char) -> bool {
+pub unsafe fn is_deadheat_environment(environment: *const *const c_char) -> bool {
     // SAFETY: the caller's.
     unsafe { variable(environment, plan::PLAN_VARIABLE) }.is_some()
 }

@@ -12,46 +12,54 @@ use crate::base::sys::sys;
 use alloc::vec::Vec;
 use deadheat_wire::trace::{Access, note, source};
 
-/// The bytes that a watched window extends to each side of its centre. The centre is a multiple of [`STEP`] away from its anchor address.
-const REACH: u64 = 72 << 10;
-const STEP: u64 = 16 << 10;
+/// The number of bytes that a window (a watched address range) extends to each side of its centre. The centre is a multiple of [`WATCHED_RANGE_CENTRE_ALIGNMENT`]
+/// away from a reference address.
+const WATCHED_RANGE_RADIUS_BYTES: u64 = 72 << 10;
+const WATCHED_RANGE_CENTRE_ALIGNMENT: u64 = 16 << 10;
 /// The maximum number of accesses that one run records: at symbolic addresses, and at concrete ones.
-const MAX_NOTED: [usize; 2] = [64, 512];
+const MAX_RECORDED_ACCESSES: [usize; 2] = [64, 512];
 /// After this many accesses to watched bytes, each further access ends the watch on the bytes that it touches.
-const MAX_SEEN: u32 = 20_000;
-/// The number of low bits in a window's encoding that hold its distance from the anchor address.
-const DISTANCE_BITS: u32 = 56;
+const MAX_ACCESSES_BEFORE_UNWATCH: u32 = 20_000;
+/// The number of low bits in the encoding of a watched address range that hold its distance from its reference address.
+const WATCHED_RANGE_OFFSET_BITS: u32 = 56;
 
-struct Sharing {
-    /// The reference addresses that windows are relative to: one each in the executable, the heap, the main stack and the mapping area.
+struct SharedAccessTracker {
+    /// The reference addresses that watched address ranges are relative to: one each in the executable, the heap, the main stack and the
+    /// mapping area.
     anchors: [u64; 4],
     has_threads: bool,
     /// The statement and thread of each recorded access: first those at symbolic addresses, then those at concrete ones.
-    noted: [Vec<(u64, u16)>; 2],
+    recorded_accesses: [Vec<(u64, u16)>; 2],
     windows: Vec<u64>,
-    seen: u32,
+    watched_access_count: u32,
 }
 
-static SHARING: Held<Sharing> = Held::new(Sharing {
+static SHARED_ACCESS_TRACKER: Held<SharedAccessTracker> = Held::new(SharedAccessTracker {
     anchors: [0; 4],
     has_threads: false,
-    noted: [Vec::new(), Vec::new()],
+    recorded_accesses: [Vec::new(), Vec::new()],
     windows: Vec::new(),
-    seen: 0,
+    watched_access_count: 0,
 });
 
-/// Determines the anchor addresses that watched windows are relative to. Called at start-up, in the main thread.
+/// Determines the reference addresses that watched address ranges are relative to, so that they hold under address randomisation. Called at
+/// start-up, in the main thread.
 pub(super) fn start() {
     let local = 0u8;
     // SAFETY: asks for the end of the heap.
     let heap = unsafe { sys!(libc::SYS_brk, 0usize) } as u64;
     let mappings = crate::thread::tls::symbolic_slots() as u64;
-    SHARING.borrow_mut().anchors = [&raw const SHARING as u64, heap, &raw const local as u64, mappings];
+    SHARED_ACCESS_TRACKER.borrow_mut().anchors = [
+        &raw const SHARED_ACCESS_TRACKER as u64,
+        heap,
+        &raw const local as u64,
+        mappings,
+    ];
 }
 
-/// Called before a thread is created. The first call starts to watch the memory windows that the plan names.
+/// Called before a thread is created. The first call starts to watch accesses to the address ranges that the run's plan names.
 pub fn thread_starts() {
-    let sharing = &mut *SHARING.borrow_mut();
+    let sharing = &mut *SHARED_ACCESS_TRACKER.borrow_mut();
     if !on() || core::mem::replace(&mut sharing.has_threads, true) {
         return;
     }
@@ -65,23 +73,26 @@ pub fn thread_starts() {
             .iter()
             .rev()
             .fold(0, |all, byte| all << 8 | u64::from(byte.unwrap_or(0)));
-        let anchor = sharing.anchors[(window >> DISTANCE_BITS) as usize % sharing.anchors.len()];
-        let centre = anchor.wrapping_add_signed(nodes::signed(window, DISTANCE_BITS));
-        memory::watch(centre.wrapping_sub(REACH), 2 * REACH);
+        let anchor = sharing.anchors[(window >> WATCHED_RANGE_OFFSET_BITS) as usize % sharing.anchors.len()];
+        let centre = anchor.wrapping_add_signed(nodes::signed(window, WATCHED_RANGE_OFFSET_BITS));
+        memory::watch(
+            centre.wrapping_sub(WATCHED_RANGE_RADIUS_BYTES),
+            2 * WATCHED_RANGE_RADIUS_BYTES,
+        );
     }
 }
 
 /// Whether a second thread was started.
 pub(super) fn has_threads() -> bool {
-    SHARING.borrow().has_threads
+    SHARED_ACCESS_TRACKER.borrow().has_threads
 }
 
 /// Records a thread's first access by a statement. `node` is the symbolic expression of the address, or 0 if the address is concrete.
 pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes: bool, is_look_up: bool) {
-    let sharing = &mut *SHARING.borrow_mut();
+    let sharing = &mut *SHARED_ACCESS_TRACKER.borrow_mut();
     let (class, thread) = (usize::from(node == 0), nodes::thread());
-    let noted = &mut sharing.noted[class];
-    if !sharing.has_threads || noted.len() >= MAX_NOTED[class] || noted.contains(&(site, thread)) {
+    let noted = &mut sharing.recorded_accesses[class];
+    if !sharing.has_threads || noted.len() >= MAX_RECORDED_ACCESSES[class] || noted.contains(&(site, thread)) {
         return;
     }
     noted.push((site, thread));
@@ -97,8 +108,11 @@ pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes
     nodes::name(source::number(note::ACCESS, 0), &access.encode());
     let nearest = (0..).zip(sharing.anchors).min_by_key(|(_, at)| at.abs_diff(address));
     if let Some((n, anchor)) = nearest.filter(|_| node != 0) {
-        let distance = address.wrapping_sub(anchor).wrapping_add(STEP / 2) & !(STEP - 1);
-        let window: u64 = n << DISTANCE_BITS | nodes::mask(distance, DISTANCE_BITS);
+        let distance = address
+            .wrapping_sub(anchor)
+            .wrapping_add(WATCHED_RANGE_CENTRE_ALIGNMENT / 2)
+            & !(WATCHED_RANGE_CENTRE_ALIGNMENT - 1);
+        let window: u64 = n << WATCHED_RANGE_OFFSET_BITS | nodes::mask(distance, WATCHED_RANGE_OFFSET_BITS);
         if !sharing.windows.contains(&window) {
             sharing.windows.push(window);
             nodes::name(source::number(note::WINDOW, 0), &window.to_le_bytes());
@@ -106,16 +120,16 @@ pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes
     }
 }
 
-/// Handles an access at a concrete address to bytes with symbolic tags, and records it if the bytes are in a watched window.
+/// Handles an access at a concrete address to bytes with symbolic tags, and records it if the bytes are in a watched address range.
 pub(super) fn accessed_tagged(site: u64, address: u64, width: u32, writes: bool) {
     if !memory::is_watched(address) {
         return;
     }
     let size = width.div_ceil(8).into();
     accessed(site, (0, address), size, writes, false);
-    let mut sharing = SHARING.borrow_mut();
-    sharing.seen = sharing.seen.saturating_add(1);
-    if sharing.seen > MAX_SEEN {
+    let mut sharing = SHARED_ACCESS_TRACKER.borrow_mut();
+    sharing.watched_access_count = sharing.watched_access_count.saturating_add(1);
+    if sharing.watched_access_count > MAX_ACCESSES_BEFORE_UNWATCH {
         memory::unwatch(address, size);
     }
 }

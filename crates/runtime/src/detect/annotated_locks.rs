@@ -16,9 +16,9 @@ use deadheat_model::{LockMode, MisuseKind, ObjectKind, Operation, ThreadId};
 /// The object kind under which every annotated lock is tracked.
 pub const KIND: ObjectKind = ObjectKind::RwLock;
 /// Flag of a lock that is initialised statically and never really destroyed (`sanitizer/tsan_interface.h`).
-const LINKER_INIT: u32 = 1;
+const LOCK_FLAG_LINKER_INIT: u32 = 1;
 /// Flag of a lock that is known not to be static.
-const NOT_STATIC: u32 = 1 << 8;
+const LOCK_FLAG_NOT_STATIC: u32 = 1 << 8;
 
 /// The thread or fiber that performs a lock operation. A fiber may continue in another thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,37 +27,37 @@ pub enum Actor {
     Fiber(u64),
 }
 
-struct Holder {
+struct AnnotatedLockHolder {
     actor: Actor,
     thread: ThreadId,
     depth: u32,
 }
 
 #[derive(Default)]
-struct Lock {
+struct AnnotatedLock {
     flags: u32,
     /// The holder of the write lock, and its recursion depth.
     owner: Option<(Actor, u32)>,
-    holders: Vec<Holder>,
+    holders: Vec<AnnotatedLockHolder>,
     is_reported: bool,
 }
 
-static LOCKS: Held<BTreeMap<u64, Lock>> = Held::new(BTreeMap::new());
+static LOCKS_BY_ADDRESS: Held<BTreeMap<u64, AnnotatedLock>> = Held::new(BTreeMap::new());
 
-impl Lock {
-    fn report(&mut self, t: &Thread, kind: MisuseKind, address: u64) {
+impl AnnotatedLock {
+    fn report_misuse_once(&mut self, t: &Thread, kind: MisuseKind, address: u64) {
         if core::mem::replace(&mut self.is_reported, true) {
             return;
         }
-        let is_owner = |holder: &&Holder| self.owner.is_some_and(|(actor, _)| actor == holder.actor);
+        let is_owner = |holder: &&AnnotatedLockHolder| self.owner.is_some_and(|(actor, _)| actor == holder.actor);
         let owner = self.holders.iter().find(is_owner);
-        let other = owner.and_then(|holder| holding(table::thread(holder.thread)?, KIND, address));
+        let other = owner.and_then(|holder| describe_lock_holder(table::thread(holder.thread)?, KIND, address));
         misuse::tell(t, kind, &[(KIND, address)], other, true);
     }
 }
 
 /// Describes `t` for a report, with the location where it acquired this lock. `None` if it does not hold the lock.
-fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
+fn describe_lock_holder(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
     let spot = t
         .locks
         .borrow()
@@ -78,41 +78,41 @@ pub fn must_hold_none(t: &Thread) {
         .copied()
         .find(|held| matches!(held.0, Mutex | RwLock | SpinLock));
     if let Some((kind, address, ..)) = held {
-        let own = holding(t, kind, address);
+        let own = describe_lock_holder(t, kind, address);
         misuse::tell(t, MisuseKind::HeldInWrongContext, &[(kind, address)], own, true);
     }
 }
 
 /// Notes that the program has created an annotated lock at this address.
 pub fn created(address: u64, flags: u32) {
-    if flags & LINKER_INIT != 0 {
+    if flags & LOCK_FLAG_LINKER_INIT != 0 {
         return is_static(address);
     }
-    end(address);
-    LOCKS.borrow_mut().entry(address).or_default().flags = flags;
+    release_and_forget_lock(address);
+    LOCKS_BY_ADDRESS.borrow_mut().entry(address).or_default().flags = flags;
 }
 
 /// Marks an annotated lock as statically initialised, so that it may be in use before its constructor runs.
 pub fn is_static(address: u64) {
-    LOCKS.borrow_mut().entry(address).or_default().flags |= LINKER_INIT;
+    LOCKS_BY_ADDRESS.borrow_mut().entry(address).or_default().flags |= LOCK_FLAG_LINKER_INIT;
 }
 
 /// Notes that `t` has acquired the annotated lock at `address`, `times` times at once.
 pub fn locked(t: &Thread, actor: Actor, address: u64, mode: LockMode, flags: u32, times: u32) {
-    let mut locks = LOCKS.borrow_mut();
+    let mut locks = LOCKS_BY_ADDRESS.borrow_mut();
     let lock = locks.entry(address).or_default();
-    lock.flags |= flags & (LINKER_INIT | NOT_STATIC);
+    lock.flags |= flags & (LOCK_FLAG_LINKER_INIT | LOCK_FLAG_NOT_STATIC);
     match (&mut lock.owner, mode) {
         (None, LockMode::Write) => lock.owner = Some((actor, times)),
         (None, _) => {}
         (Some((owner, depth)), LockMode::Write) if *owner == actor => *depth = depth.saturating_add(times),
-        (Some(_), _) => lock.report(t, MisuseKind::LockHeld, address),
+        (Some(_), _) => lock.report_misuse_once(t, MisuseKind::LockHeld, address),
     }
     if let Some(holder) = lock.holders.iter_mut().find(|holder| holder.actor == actor) {
         holder.depth = holder.depth.saturating_add(times);
         return;
     }
-    lock.holders.push(Holder {
+    lock.holders.push(AnnotatedLockHolder {
         actor,
         thread: t.id,
         depth: times,
@@ -123,7 +123,7 @@ pub fn locked(t: &Thread, actor: Actor, address: u64, mode: LockMode, flags: u32
 
 /// Notes that `t` is about to unlock an annotated lock: once, or with `all` at every recursion level. Returns the number of levels.
 pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool) -> u32 {
-    let mut locks = LOCKS.borrow_mut();
+    let mut locks = LOCKS_BY_ADDRESS.borrow_mut();
     let lock = locks.entry(address).or_default();
     let mut times = 1;
     match (lock.owner, mode) {
@@ -131,9 +131,11 @@ pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool
             times = if all { depth } else { 1 };
             lock.owner = (depth > times).then(|| (owner, depth - times));
         }
-        (Some(_), LockMode::Write) => lock.report(t, MisuseKind::UnlockByAnother, address),
-        (None, LockMode::Write) if lock.holders.is_empty() => lock.report(t, MisuseKind::UnlockUnlocked, address),
-        (None, LockMode::Write) | (Some(_), _) => lock.report(t, MisuseKind::UnlockWrongMode, address),
+        (Some(_), LockMode::Write) => lock.report_misuse_once(t, MisuseKind::UnlockByAnother, address),
+        (None, LockMode::Write) if lock.holders.is_empty() => {
+            lock.report_misuse_once(t, MisuseKind::UnlockUnlocked, address)
+        }
+        (None, LockMode::Write) | (Some(_), _) => lock.report_misuse_once(t, MisuseKind::UnlockWrongMode, address),
         (None, _) => {}
     }
     let Some(at) = lock.holders.iter().position(|holder| holder.actor == actor) else {
@@ -152,22 +154,26 @@ pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool
 
 /// Notes that `t` destroys the annotated lock at `address`, and reports a misuse if it is write-locked.
 pub fn destroys(t: &Thread, address: u64, flags: u32) {
-    let mut locks = LOCKS.borrow_mut();
+    let mut locks = LOCKS_BY_ADDRESS.borrow_mut();
     let lock = locks.entry(address).or_default();
     // Other threads may still use a static lock while its destructor runs at exit.
-    if (flags | lock.flags) & LINKER_INIT != 0 || flags & !lock.flags & NOT_STATIC != 0 {
+    if (flags | lock.flags) & LOCK_FLAG_LINKER_INIT != 0 || flags & !lock.flags & LOCK_FLAG_NOT_STATIC != 0 {
         return;
     }
     if lock.owner.is_some() {
-        lock.report(t, MisuseKind::DestroyHeld, address);
+        lock.report_misuse_once(t, MisuseKind::DestroyHeld, address);
     }
     drop(locks);
-    end(address);
+    release_and_forget_lock(address);
 }
 
 /// Forgets an annotated lock and releases it for its holders, so that they do not seem to hold a new lock at the same address.
-fn end(address: u64) {
-    let holders = LOCKS.borrow_mut().remove(&address).unwrap_or_default().holders;
+fn release_and_forget_lock(address: u64) {
+    let holders = LOCKS_BY_ADDRESS
+        .borrow_mut()
+        .remove(&address)
+        .unwrap_or_default()
+        .holders;
     for holder in holders.iter().filter_map(|holder| table::thread(holder.thread)) {
         token::released(holder, KIND, address);
     }
@@ -177,7 +183,7 @@ fn end(address: u64) {
 /// Forgets the annotated locks in a memory range that is being reused for other objects.
 #[inline(always)]
 pub fn forget(start: u64, len: u64) {
-    let locks = &mut *LOCKS.borrow_mut();
+    let locks = &mut *LOCKS_BY_ADDRESS.borrow_mut();
     if !locks.is_empty() {
         let within = start..start.saturating_add(len);
         locks.extract_if(within, |_, _| true).for_each(drop);

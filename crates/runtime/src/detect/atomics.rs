@@ -17,12 +17,12 @@ pub fn fence(t: ThreadId, order: MemoryOrder) {
     if order != MemoryOrder::Relaxed {
         crate::os::clock::tick();
     }
-    crate::systematic::fence(t, order, Some(SiteKind::Fence));
-    unlisted_fence(t, weak::fence(t, order));
+    crate::systematic::log_fence(t, order, Some(SiteKind::Fence));
+    apply_fence_to_clocks(t, weak::effective_fence_order(t, order));
 }
 
 /// Applies a fence to the thread's clocks only. Used directly for fences that are not statements of the program.
-pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
+pub fn apply_fence_to_clocks(t: ThreadId, order: MemoryOrder) {
     change_clocks(t, |clocks| {
         clocks.fence(t, order);
     });
@@ -32,12 +32,17 @@ pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
 pub fn before_exchange(t: ThreadId, site: &Site, address: u64, len: u64, newest: u64) {
     unseen::before_access(t);
     if let Some(mut clocks) = clocks() {
-        weak::before_exchange(&mut clocks, t, site, event(site, address, len, newest, false));
+        weak::before_compare_exchange(
+            &mut clocks,
+            t,
+            site,
+            build_atomic_event(site, address, len, newest, false),
+        );
     }
 }
 
 #[inline(always)]
-fn event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> AtomicEvent {
+fn build_atomic_event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> AtomicEvent {
     let kind = match site.kind {
         SiteKind::AtomicLoad => AtomicKind::Load,
         SiteKind::AtomicStore => AtomicKind::Store,
@@ -60,27 +65,29 @@ fn event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> Ato
 /// operation finds in memory.
 #[inline(always)]
 pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
-    let is_usual = site.flags & deadheat_wire::object::FLAG_ASSEMBLY == 0 && !weak::is_on() && !unseen::is_inside();
+    let is_usual = site.flags & deadheat_wire::object::FLAG_ASSEMBLY == 0
+        && !weak::is_on()
+        && !unseen::may_be_in_uninstrumented_code();
     match OBSERVER.purpose.get() {
         Purpose::Granules if is_usual && len <= 8 && len == site.size.into() => match site.kind {
-            SiteKind::AtomicLoad => load_in_first_run(t, site, address, before, site.order),
+            SiteKind::AtomicLoad => on_load_in_first_detection_run(t, site, address, before, site.order),
             SiteKind::AtomicCompareExchange if !success => {
-                load_in_first_run(t, site, address, before, site.failure_order)
+                on_load_in_first_detection_run(t, site, address, before, site.failure_order)
             }
-            _ => write_in_first_run(t, site, address, before),
+            _ => on_write_in_first_detection_run(t, site, address, before),
         },
         // The run that lists accesses to freed blocks compares no clocks.
         Purpose::Statements if is_usual && freed_accesses::on() => {
-            statements::atomic(t, 0, site, &event(site, address, len, before, success))
+            statements::atomic(t, 0, site, &build_atomic_event(site, address, len, before, success))
         }
-        _ => in_any_run(t, site, address, len, before, success),
+        _ => on_atomic_slow_path(t, site, address, len, before, success),
     }
 }
 
 #[inline(never)]
-fn load_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64, order: MemoryOrder) {
+fn on_load_in_first_detection_run(t: ThreadId, site: &Site, address: u64, before: u64, order: MemoryOrder) {
     let (size, kind, before) = (site.size, AtomicKind::Load, Some(before));
-    in_first_run(
+    on_atomic_in_first_detection_run(
         t,
         &AtomicEvent {
             address,
@@ -94,7 +101,7 @@ fn load_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64, order:
 }
 
 #[inline(never)]
-fn write_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64) {
+fn on_write_in_first_detection_run(t: ThreadId, site: &Site, address: u64, before: u64) {
     let kind = match site.kind {
         SiteKind::AtomicStore => AtomicKind::Store,
         SiteKind::AtomicCompareExchange => AtomicKind::CompareExchange {
@@ -104,7 +111,7 @@ fn write_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64) {
         _ => AtomicKind::Update,
     };
     let (size, order, before) = (site.size, site.order, Some(before));
-    in_first_run(
+    on_atomic_in_first_detection_run(
         t,
         &AtomicEvent {
             address,
@@ -117,9 +124,10 @@ fn write_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64) {
     );
 }
 
-/// The fast path of [`in_any_run`] for the usual atomic operation in the first detection run, which looks for suspicious memory granules.
+/// The fast path of [`on_atomic_slow_path`] for the usual atomic operation in the first detection run, which looks for 8-byte memory granules that
+/// may have a race.
 #[inline(always)]
-fn in_first_run(t: ThreadId, event: &AtomicEvent, site: u32) {
+fn on_atomic_in_first_detection_run(t: ThreadId, event: &AtomicEvent, site: u32) {
     let Some(clocks) = &mut clocks() else { return };
     view::report_writes(clocks);
     let changes = clocks.changes();
@@ -132,22 +140,22 @@ fn in_first_run(t: ThreadId, event: &AtomicEvent, site: u32) {
 }
 
 #[inline(never)]
-fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+fn on_atomic_slow_path(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
     let changes = clocks().map_or(0, |clocks| clocks.changes());
     unseen::before_access(t);
     let Some(mut clocks) = clocks() else { return };
     if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
-        by_assembly(address, len);
+        record_inline_assembly_access(address, len);
     }
-    let mut event = event(site, address, len, before, success);
+    let mut event = build_atomic_event(site, address, len, before, success);
     if OBSERVER.purpose.get() == Purpose::Functions {
-        clocks.atomic_waited(t, event, thread_states::waited(t));
+        clocks.atomic_waited(t, event, thread_states::has_read_awaited_value(t));
         drop(clocks);
         return functions::changed();
     }
-    let fence = weak::before(&mut clocks, t, site, &mut event);
+    let fence = weak::before_atomic_operation(&mut clocks, t, site, &mut event);
     view::report_writes(&mut clocks);
-    if OBSERVER.purpose.get() == Purpose::Statements && crate::prebuilt::exist() {
+    if OBSERVER.purpose.get() == Purpose::Statements && crate::prebuilt::is_any_library_patched() {
         clocks.beside_libraries(t, &event);
     }
     let context = clocks.atomic_begin(t, &event);
@@ -161,7 +169,7 @@ fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         _ => {}
     }
     if let Some(fence) = fence {
-        crate::systematic::implied_fence(t, fence == weak::Implied::Dummy);
+        crate::systematic::log_implied_fence(t, fence == weak::ImpliedFence::Dummy);
     }
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(mut clocks) = crate::detect::clocks::clocks() {
@@ -203,15 +211,15 @@ pub fn by_library(t: ThreadId, event: AtomicEvent) {
 
 /// A library or system call of `t` reads a word with acquire order that instrumented code stores into inline.
 pub fn library_load(t: ThreadId, address: u64, size: u32) {
-    acquire_load(t, address, size, None);
+    apply_acquire_load_to_clocks(t, address, size, None);
 }
 
 /// The kernel has read this value from a futex word for `t`. Without the value, a word would no longer count as a lock.
 pub fn futex_load(t: ThreadId, address: u64, value: u32) {
-    acquire_load(t, address, 4, Some(value.into()));
+    apply_acquire_load_to_clocks(t, address, 4, Some(value.into()));
 }
 
-fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
+fn apply_acquire_load_to_clocks(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
     change_clocks(t, |clocks| {
         let event = AtomicEvent {
             address,
@@ -228,18 +236,20 @@ fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
 /// Treats the thread's futex call as a full fence, in runs that simulate weak memory.
 pub fn full_fence(thread: ThreadId) {
     if weak::is_on() {
-        crate::systematic::fence(thread, MemoryOrder::SequentiallyConsistent, None);
+        crate::systematic::log_fence(thread, MemoryOrder::SequentiallyConsistent, None);
         // The wake-up orders two threads without any access, so the total order must follow time here.
-        change_clocks(thread, |clocks| clocks.order_in_time());
-        unlisted_fence(thread, MemoryOrder::SequentiallyConsistent);
-        change_clocks(thread, |clocks| clocks.order_in_time());
+        change_clocks(thread, |clocks| clocks.order_past_sc_before_future());
+        apply_fence_to_clocks(thread, MemoryOrder::SequentiallyConsistent);
+        change_clocks(thread, |clocks| clocks.order_past_sc_before_future());
     }
 }
 
 /// The 8-byte memory granules that inline assembly has accessed, as addresses divided by 8.
-pub static GRANULES: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+pub static INLINE_ASSEMBLY_GRANULES: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
 /// Notes that inline assembly accesses these bytes.
-pub fn by_assembly(address: u64, len: u64) {
-    GRANULES.borrow_mut().extend(address / 8..(address + len).div_ceil(8));
+pub fn record_inline_assembly_access(address: u64, len: u64) {
+    INLINE_ASSEMBLY_GRANULES
+        .borrow_mut()
+        .extend(address / 8..(address + len).div_ceil(8));
 }

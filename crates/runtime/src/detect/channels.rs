@@ -9,43 +9,48 @@ use deadheat_detect::{Channels, End, StatementPair};
 use deadheat_model::{MemoryOrder, SiteId};
 use deadheat_wire::record::{Channel, Record};
 
-static CHANNELS: Held<Option<Channels>> = Held::new(None);
+static UNSYNCHRONISED_FLOW_TRACKER: Held<Option<Channels>> = Held::new(None);
 
 /// Starts to track the unsynchronised writes and reads through which threads communicate.
 pub fn start() {
-    *CHANNELS.borrow_mut() = Some(Channels::default());
+    *UNSYNCHRONISED_FLOW_TRACKER.borrow_mut() = Some(Channels::default());
 }
 
 /// A logical time that grows with each tracked write.
 pub fn time() -> u64 {
-    CHANNELS.borrow().as_ref().map_or(0, Channels::time)
+    UNSYNCHRONISED_FLOW_TRACKER
+        .borrow()
+        .as_ref()
+        .map_or(0, Channels::write_count)
 }
 
 /// Notes an access of the running thread. `order` is its memory ordering if it is atomic.
 pub fn access(end: End, reads: bool, writes: bool, order: Option<MemoryOrder>, stack: impl Fn() -> u32 + Copy) {
-    let (Some(channels), Some(clocks)) = (&mut *CHANNELS.borrow_mut(), clocks::clocks()) else {
+    let (Some(channels), Some(clocks)) = (&mut *UNSYNCHRONISED_FLOW_TRACKER.borrow_mut(), clocks::clocks()) else {
         return;
     };
     if reads {
-        channels.read(&clocks, end, order.is_some_and(MemoryOrder::acquires), stack);
+        channels.record_read(&clocks, end, order.is_some_and(MemoryOrder::acquires), stack);
     }
     if writes {
-        channels.write(&clocks, end, order.is_some_and(|order| !order.releases()).then(stack));
+        channels.record_write(&clocks, end, order.is_some_and(|order| !order.releases()).then(stack));
     }
 }
 
 /// Records the unsynchronised write and read, if any, through which a pair's second thread learned of the first access, made at `time`.
 /// `site` decodes the detector's site numbers.
 pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteId) {
-    let Some(channels) = &*CHANNELS.borrow() else { return };
+    let Some(channels) = &*UNSYNCHRONISED_FLOW_TRACKER.borrow() else {
+        return;
+    };
     let (first, second) = (pair.first.site, pair.second.site);
-    let found = channels.after((pair.first.thread, pair.epoch, time), pair.second.thread);
-    let mut found = found.filter(|channel| (channel.write, channel.read) != (first, second));
+    let found = channels.unordered_reads_of_writes_after((pair.first.thread, pair.epoch, time), pair.second.thread);
+    let mut found = found.filter(|channel| (channel.write_site, channel.read_site) != (first, second));
     if let Some(channel) = found.next() {
-        let without_callers = || alloc::vec![crate::site::nop_of(site(channel.write))];
+        let without_callers = || alloc::vec![crate::site::nop_of(site(channel.write_site))];
         report::write(&Record::Channel(Channel {
             pair: (site(first), site(second)),
-            ends: (site(channel.write), site(channel.read)),
+            ends: (site(channel.write_site), site(channel.read_site)),
             is_atomic: channel.is_atomic,
             stacks: (
                 channel.relaxed_write.map_or_else(without_callers, stacks::get),
@@ -54,7 +59,9 @@ pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteI
             is_write_relaxed: channel.relaxed_write.is_some(),
             acquires: channel.acquires,
             is_only: !channel.is_superseded
-                && found.all(|other| !other.is_atomic || (other.write, other.read) == (channel.write, channel.read)),
+                && found.all(|other| {
+                    !other.is_atomic || (other.write_site, other.read_site) == (channel.write_site, channel.read_site)
+                }),
         }));
     }
 }

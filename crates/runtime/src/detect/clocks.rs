@@ -23,13 +23,13 @@ pub enum Purpose {
 }
 
 /// The number of slots in the cache from lock addresses to the detector's lock IDs.
-const CACHE: usize = 1024;
+const LOCK_ID_CACHE_SLOTS: usize = 1024;
 
 pub struct Observer {
     pub purpose: Cell<Purpose>,
     pub clocks: Held<Option<HappensBefore>>,
     /// A cache of the detector's lock IDs, by kind and address.
-    pub cache: Held<[(ObjectKind, u64, LockId); CACHE]>,
+    pub cache: Held<[(ObjectKind, u64, LockId); LOCK_ID_CACHE_SLOTS]>,
     pub running: Cell<ThreadId>,
     /// Whether the run tries to prove a race by finding two target accesses that happens-before leaves unordered.
     pub unordered: Cell<bool>,
@@ -38,7 +38,7 @@ pub struct Observer {
 pub static OBSERVER: Shared<Observer> = Shared(Observer {
     purpose: Cell::new(Purpose::Schedule),
     clocks: Held::new(None),
-    cache: Held::new([(ObjectKind::Mutex, 0, LockId(0)); CACHE]),
+    cache: Held::new([(ObjectKind::Mutex, 0, LockId(0)); LOCK_ID_CACHE_SLOTS]),
     running: Cell::new(ThreadId::MAIN),
     unordered: Cell::new(false),
 });
@@ -50,7 +50,7 @@ pub fn clocks() -> Option<RefMut<'static, HappensBefore>> {
 }
 
 pub fn cache_slot(addr: u64) -> usize {
-    (addr >> 3 ^ addr >> 13) as usize & (CACHE - 1)
+    (addr >> 3 ^ addr >> 13) as usize & (LOCK_ID_CACHE_SLOTS - 1)
 }
 
 pub fn lock_id(clocks: &mut HappensBefore, kind: ObjectKind, addr: u64) -> LockId {
@@ -70,34 +70,36 @@ pub fn looks_for_unordered() -> bool {
 }
 
 /// The detector's ID for the mutex at an address.
-pub fn mutex(addr: u64) -> LockId {
+pub fn mutex_lock_id(addr: u64) -> LockId {
     clocks().map_or(LockId(0), |mut clocks| lock_id(&mut clocks, ObjectKind::Mutex, addr))
 }
 
 /// Whether the clocks include the happens-before edges from an unlock to the next lock.
-pub fn has_lock_edges() -> bool {
+pub fn tracks_lock_happens_before() -> bool {
     clocks().is_some_and(|clocks| clocks.keeps_full())
 }
 
 /// Updates the clocks for `t` acquiring a free lock that it does not hold and releasing it at once.
 #[inline(always)]
-pub fn passed_through(t: ThreadId, lock: LockId) {
+pub fn on_lock_unlock_pair(t: ThreadId, lock: LockId) {
     // Without lock edges a pair leaves things as they were.
     if let Some(clocks) = &mut clocks() {
         clocks.passed_through(t, lock);
     }
 }
 
-/// Updates the clocks for `t` acquiring a lock. Unlike [`acquired`], it does not update the context that access checks compare with.
-pub fn took(t: ThreadId, kind: ObjectKind, addr: u64) {
+/// Updates the clocks for `t` acquiring a lock. Unlike [`acquired`], it does not refresh the cached thread state that inline race checks
+/// compare with.
+pub fn apply_lock_to_clocks(t: ThreadId, kind: ObjectKind, addr: u64) {
     if let Some(clocks) = &mut clocks() {
         let lock = lock_id(clocks, kind, addr);
         clocks.acquired(t, lock, LockMode::Write);
     }
 }
 
-/// Updates the clocks for `t` releasing a lock. Unlike [`released`], it does not update the context that access checks compare with.
-pub fn gave(t: ThreadId, kind: ObjectKind, addr: u64) {
+/// Updates the clocks for `t` releasing a lock. Unlike [`released`], it does not refresh the cached thread state that inline race checks
+/// compare with.
+pub fn apply_unlock_to_clocks(t: ThreadId, kind: ObjectKind, addr: u64) {
     if let Some(clocks) = &mut clocks() {
         let lock = lock_id(clocks, kind, addr);
         clocks.released(t, lock, LockMode::Write);

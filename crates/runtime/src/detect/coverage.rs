@@ -8,12 +8,12 @@ use crate::detect::shadow;
 #[inline]
 pub fn require(address: u64, what: &str) {
     if shadow::covered(address, 1).is_empty() {
-        refuse(address, what);
+        exit_for_missing_shadow_memory(address, what);
     }
 }
 
 #[cold]
-fn refuse(address: u64, what: &str) -> ! {
+fn exit_for_missing_shadow_memory(address: u64, what: &str) -> ! {
     crate::os::ending::refuse(&alloc::format!(
         "{what} is at {address:#x}, where deadheat has no shadow memory, so races in it cannot be detected; link the \
          program as position-independent, use the default address space layout (not `setarch -L` or \

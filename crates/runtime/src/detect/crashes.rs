@@ -20,14 +20,14 @@ pub fn start() {
         restore(signal);
     }
     // SAFETY: a function that lives as long as the process. Registered before any other, it runs last.
-    unsafe { real!(on_exit: fn(Exited, *mut c_void) -> i32)(exited, core::ptr::null_mut()) };
+    unsafe { real!(on_exit: fn(OnExitHandler, *mut c_void) -> i32)(on_process_exit, core::ptr::null_mut()) };
 }
 
-type Exited = extern "C" fn(i32, *mut c_void);
+type OnExitHandler = extern "C" fn(i32, *mut c_void);
 
-extern "C" fn exited(status: i32, _: *mut c_void) {
+extern "C" fn on_process_exit(status: i32, _: *mut c_void) {
     if table::active() {
-        crate::os::written_files::flush();
+        crate::os::written_files::flush_c_streams();
         finish(EndKind::Exit(status & 255), None);
     }
 }
@@ -65,7 +65,7 @@ fn stack_of_crash(frame: Frame, thread: ThreadId, bounds: (u64, u64)) -> Stack {
 }
 
 /// The stack of a call through a bad pointer. It faults before its target has a frame, so the return address is on top of the stack.
-fn stack_of_bad_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
+fn stack_of_bad_pointer_call(frame: Frame, bounds: (u64, u64)) -> Option<Stack> {
     if !(bounds.0..bounds.1.saturating_sub(7)).contains(&frame.stack) {
         return None;
     }
@@ -112,7 +112,7 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
             None => (ThreadId::MAIN, (0, 0)),
         };
         let bad_call = fault.filter(|address| signal == libc::SIGSEGV && *address == frame.pc);
-        let bad_call = bad_call.and_then(|_| stack_of_bad_call(frame, bounds));
+        let bad_call = bad_call.and_then(|_| stack_of_bad_pointer_call(frame, bounds));
         let at = (id, bad_call.unwrap_or_else(|| stack_of_crash(frame, id, bounds)));
         if let (false, libc::SIGSEGV, Some(address)) = (crate::direct::quarantine::dies(), signal, fault) {
             crate::direct::quarantine::faulted(address, id, &at.1);

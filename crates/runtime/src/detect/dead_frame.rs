@@ -13,19 +13,19 @@ use core::cell::Cell;
 use deadheat_model::{MisuseKind, ObjectKind, Operation};
 
 /// The maximum number of threads whose stacks are searched.
-const THREADS: usize = 64;
+const MAX_SEARCHED_STACKS: usize = 64;
 /// Bytes below the stack pointer that a function without calls may use.
 const RED_ZONE: u64 = 128;
 
 /// Whether the program may run fibers, whose stacks may lie anywhere within a thread's stack.
-static HAS_FIBERS: Shared<Cell<bool>> = Shared::cell(false);
+static MAY_USE_FIBERS: Shared<Cell<bool>> = Shared::cell(false);
 
 /// A cache of the lowest address of any live stack (second), valid while the number of created threads (first) is unchanged.
-static LOWEST: Shared<Cell<(u32, u64)>> = Shared::cell((0, 0));
+static LOWEST_STACK_ADDRESS_CACHE: Shared<Cell<(u32, u64)>> = Shared::cell((0, 0));
 
 /// Checks the program's imported symbols for functions that create fibers.
-pub fn note_imports(imports: &[&str]) {
-    HAS_FIBERS.update(|old| {
+pub fn detect_fiber_imports(imports: &[&str]) {
+    MAY_USE_FIBERS.update(|old| {
         old | imports
             .iter()
             .any(|name| name.contains("makecontext") || name.contains("make_fcontext"))
@@ -34,12 +34,12 @@ pub fn note_imports(imports: &[&str]) {
 
 /// Reports a misuse and ends the run if the object that `t` uses or waits for lies in a returned stack frame of another thread.
 #[inline(always)]
-pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
+pub fn check_use_after_return(t: &Thread, kind: ObjectKind, address: u64) {
     use ObjectKind::{Condition, Mutex, RwLock, Semaphore, SpinLock};
     if matches!(kind, Mutex | RwLock | SpinLock | Condition | Semaphore)
-        && let Some(owner) = owner(address)
+        && let Some(owner) = thread_owning_stack_address(address)
         && owner.id != t.id
-        && is_dead(owner, address)
+        && is_in_returned_frame(owner, address)
     {
         let owner = Other {
             thread: owner.id,
@@ -52,21 +52,21 @@ pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
 
 /// The thread whose stack has this address.
 #[inline(always)]
-fn owner(address: u64) -> Option<&'static Thread> {
+fn thread_owning_stack_address(address: u64) -> Option<&'static Thread> {
     // The executable and its heap lie below all stacks that are not of the program's own making.
-    let (count, lowest) = LOWEST.get();
+    let (count, lowest) = LOWEST_STACK_ADDRESS_CACHE.get();
     if count == table::all().count() && address < lowest {
         return None;
     }
-    search_stacks(address)
+    find_stack_owner_uncached(address)
 }
 
-fn search_stacks(address: u64) -> Option<&'static Thread> {
+fn find_stack_owner_uncached(address: u64) -> Option<&'static Thread> {
     let threads = table::live_threads();
-    let threads = &threads[..threads.len().min(THREADS)];
-    if LOWEST.get().0 != table::all().count() && table::live() <= THREADS {
+    let threads = &threads[..threads.len().min(MAX_SEARCHED_STACKS)];
+    if LOWEST_STACK_ADDRESS_CACHE.get().0 != table::all().count() && table::live() <= MAX_SEARCHED_STACKS {
         let lowest = threads.iter().map(|t| t.stack.get().0).min();
-        LOWEST.set((table::all().count(), lowest.unwrap_or(0)));
+        LOWEST_STACK_ADDRESS_CACHE.set((table::all().count(), lowest.unwrap_or(0)));
     }
     threads
         .iter()
@@ -76,15 +76,18 @@ fn search_stacks(address: u64) -> Option<&'static Thread> {
 
 /// Checks that the lock that `t` waits for is not in a returned stack frame. Other objects may legally die once they have woken `t`.
 #[inline]
-pub fn check_wait(t: &Thread, wait: Wait) {
+pub fn check_awaited_lock_is_alive(t: &Thread, wait: Wait) {
     if matches!(wait, Wait::Lock(..) | Wait::ReadLock(_) | Wait::WriteLock(_)) {
-        check(t, wait.kind(), wait.address());
+        check_use_after_return(t, wait.kind(), wait.address());
     }
 }
 
-fn is_dead(owner: &Thread, address: u64) -> bool {
+fn is_in_returned_frame(owner: &Thread, address: u64) -> bool {
     let (frame, (low, high)) = (owner.frame.get(), owner.stack.get());
-    if address >= frame.stack || !(low + 8..high).contains(&frame.stack) || owner.handlers.get() > 0 || HAS_FIBERS.get()
+    if address >= frame.stack
+        || !(low + 8..high).contains(&frame.stack)
+        || owner.handlers.get() > 0
+        || MAY_USE_FIBERS.get()
     {
         return false;
     }

@@ -11,19 +11,19 @@ use deadheat_wire::record::Record;
 use hashbrown::HashSet;
 
 /// The blocks that were freed and not allocated again.
-static FREED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
-static REPORTED: Shared<Cell<bool>> = Shared::cell(false);
+static FREED_BLOCKS: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+static HAS_REPORTED_DOUBLE_FREE: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Notes that this heap block was allocated, so that it may be freed again.
 #[inline]
 pub fn allocated(block: u64) {
-    FREED.borrow_mut().remove(&block);
+    FREED_BLOCKS.borrow_mut().remove(&block);
 }
 
 /// Notes that the program frees this heap block, and records the run's first double free.
 #[inline]
 pub fn freed(block: u64) {
-    if !FREED.borrow_mut().insert(block) && !REPORTED.replace(true) {
+    if !FREED_BLOCKS.borrow_mut().insert(block) && !HAS_REPORTED_DOUBLE_FREE.replace(true) {
         crate::base::report::write(&Record::FreedTwice);
     }
 }

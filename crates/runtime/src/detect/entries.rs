@@ -8,13 +8,14 @@ use crate::memory::heap;
 use crate::sched::running;
 use crate::thread::table;
 
-/// The slow path of an inline race check that found another context in the shadow cell. `kind` is twice the size, plus one for writes.
+/// The slow path of an inline race check, taken when the shadow cell does not hold the running thread's current state. `kind` is twice the
+/// size, plus one for writes.
 pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
     let (len, write) = (u64::from(kind >> 1), kind & 1 != 0);
     crate::base::work::slow_check();
-    match own_purpose() {
+    match current_thread_check_kind() {
         Use::Granules => granules::access(address, len, write, desc),
-        Use::Statements => statements::check(address, len, desc, detecting_frame(frame)),
+        Use::Statements => statements::check(address, len, desc, instrumented_caller_frame(frame)),
         Use::Nothing => {}
     }
 }
@@ -22,7 +23,7 @@ pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
 /// The frame of the instrumented function that entered the runtime through a thunk; the thunk's frame holds the return address. Must be
 /// inlined into the function that the thunk calls.
 #[inline(always)]
-fn detecting_frame(frame: u64) -> Frame {
+fn instrumented_caller_frame(frame: u64) -> Frame {
     let thunk = crate::memory::stack::callers_frame();
     Frame {
         // SAFETY: a thunk makes a frame of its own, and the runtime is compiled with frame pointers.
@@ -35,7 +36,7 @@ fn detecting_frame(frame: u64) -> Frame {
 /// Called when a loop in instrumented code has iterated many times without a scheduling point.
 pub unsafe extern "C" fn back_edge(_desc: u64, _: u64, _: u32, frame: u64) {
     if running::running() {
-        table::note_frame(detecting_frame(frame));
+        table::note_frame(instrumented_caller_frame(frame));
         targets::back_edge();
     }
 }
@@ -43,7 +44,7 @@ pub unsafe extern "C" fn back_edge(_desc: u64, _: u64, _: u32, frame: u64) {
 /// Checks a byte range for races before instrumented code reads it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_range_r(address: u64, len: i64, desc: u64) {
-    match own_purpose() {
+    match current_thread_check_kind() {
         Use::Granules => range::granules::<false>(address, len, desc),
         Use::Statements => statements::check(address, len.max(0) as u64, desc, frame!()),
         Use::Nothing => {}
@@ -53,7 +54,7 @@ unsafe extern "C" fn dh_range_r(address: u64, len: i64, desc: u64) {
 /// Checks a byte range for races before instrumented code writes it.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_range_w(address: u64, len: i64, desc: u64) {
-    match own_purpose() {
+    match current_thread_check_kind() {
         Use::Granules => range::granules::<true>(address, len, desc),
         Use::Statements => statements::check(address, len.max(0) as u64, desc, frame!()),
         Use::Nothing => {}
@@ -72,18 +73,24 @@ unsafe extern "C" fn dh_cstring_r(address: u64, desc: u64) {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_measured_r(pointer: u64, operand: u64, desc: u64, measure: u32) {
     // SAFETY: as our caller.
-    unsafe { measured::<false>(pointer, operand, desc, measure, frame!()) }
+    unsafe { check_library_call_ranges::<false>(pointer, operand, desc, measure, frame!()) }
 }
 
 /// Checks the bytes that a library function writes for races. `measure` is the number of the rule that derives them from the operands.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_measured_w(pointer: u64, operand: u64, desc: u64, measure: u32) {
     // SAFETY: as our caller.
-    unsafe { measured::<true>(pointer, operand, desc, measure, frame!()) }
+    unsafe { check_library_call_ranges::<true>(pointer, operand, desc, measure, frame!()) }
 }
 
-unsafe fn measured<const WRITE: bool>(pointer: u64, operand: u64, desc: u64, measure: u32, frame: Frame) {
-    let found: &mut dyn FnMut(u64, u64) = match own_purpose() {
+unsafe fn check_library_call_ranges<const WRITE: bool>(
+    pointer: u64,
+    operand: u64,
+    desc: u64,
+    measure: u32,
+    frame: Frame,
+) {
+    let found: &mut dyn FnMut(u64, u64) = match current_thread_check_kind() {
         Use::Granules => &mut |address, len| range::granules::<WRITE>(address, len as i64, desc),
         Use::Statements => &mut |address, len| statements::check(address, len, desc, frame),
         Use::Nothing => return,
@@ -96,7 +103,7 @@ unsafe fn measured<const WRITE: bool>(pointer: u64, operand: u64, desc: u64, mea
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_free(block: u64, desc: u64) {
     let len = heap::usable(block);
-    match own_purpose() {
+    match current_thread_check_kind() {
         Use::Granules => range::granules::<true>(block, len as i64, desc),
         Use::Statements => statements::check(block, len, desc, frame!()),
         Use::Nothing => {}
@@ -106,6 +113,6 @@ unsafe extern "C" fn dh_free(block: u64, desc: u64) {
 /// The kind of check that the calling thread makes. An uncontrolled thread makes none: only the scheduler token's holder may use the
 /// detector.
 #[inline(always)]
-fn own_purpose() -> Use {
+fn current_thread_check_kind() -> Use {
     table::me_unsettled().map_or(Use::Nothing, |_| purpose())
 }

@@ -11,27 +11,35 @@ use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::record::{self, Record};
 use hashbrown::HashMap;
 
-static LOG: Held<Option<HandOffs>> = Held::new(None);
+static RELEASE_ACQUIRE_LOG: Held<Option<HandOffs>> = Held::new(None);
 
 /// Starts to log releases and acquires.
 pub fn start() {
-    *LOG.borrow_mut() = Some(HandOffs::default());
+    *RELEASE_ACQUIRE_LOG.borrow_mut() = Some(HandOffs::default());
 }
 
 /// Updates the log of releases and acquires after the thread may have synchronised.
-pub fn update(thread: ThreadId) {
-    if let (Some(log), Some(clocks), Some(t)) = (&mut *LOG.borrow_mut(), clocks::clocks(), table::thread(thread)) {
-        log.update(&clocks, thread, || stacks::last_of(t, false));
+pub fn update_release_acquire_log(thread: ThreadId) {
+    if let (Some(log), Some(clocks), Some(t)) = (
+        &mut *RELEASE_ACQUIRE_LOG.borrow_mut(),
+        clocks::clocks(),
+        table::thread(thread),
+    ) {
+        log.log_synchronisation(&clocks, thread, || stacks::last_of(t, false));
     }
 }
 
 /// Records the stacks of the release and the acquire that ordered each of these pairs, if any. `site` decodes the detector's site numbers.
 pub fn finish<W>(pairs: &[StatementPair<W>], site: impl Fn(u64) -> SiteId) {
-    let Some(log) = &mut *LOG.borrow_mut() else { return };
+    let Some(log) = &mut *RELEASE_ACQUIRE_LOG.borrow_mut() else {
+        return;
+    };
     let mut found = record::HandOffs::default();
     let mut numbers = HashMap::with_hasher(FixedState);
     for pair in pairs.iter().filter(|pair| !pair.precise) {
-        if let Some((release, acquire)) = log.between(pair.first.thread, pair.epoch, pair.second.thread) {
+        if let Some((release, acquire)) =
+            log.find_release_and_acquire(pair.first.thread, pair.epoch, pair.second.thread)
+        {
             let number = *numbers.entry((release, acquire)).or_insert_with(|| {
                 found.stacks.push((stacks::get(release), stacks::get(acquire)));
                 found.stacks.len() as u32 - 1

@@ -1,7 +1,8 @@
-//! Decides whether a run that proves unordered races may follow the edges through the kernel one by one.
+//! Decides whether a run that proves a race by the lack of a happens-before order may track the edges through the kernel one by one.
 //!
 //! A missing edge would give a false proof. So a thread that learns something from the kernel is ordered after all earlier events, unless
-//! the runtime has seen every possible source of that information. It cannot see other processes, or the C library's internal writes.
+//! the runtime has seen every possible source of that information. The runtime cannot see other processes, or the C library's internal
+//! writes.
 
 use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
@@ -16,7 +17,7 @@ use core::cell::Cell;
 use deadheat_model::ObjectKind;
 
 /// Parts of the names of the functions that change files or write to descriptors, and that the runtime does not intercept.
-const UNSEEN_CHANGES: [&str; 9] = [
+const UNINTERCEPTED_FILE_FUNCTIONS: [&str; 9] = [
     "chmod",
     "chown",
     "utime",
@@ -29,11 +30,11 @@ const UNSEEN_CHANGES: [&str; 9] = [
 ];
 
 /// Whether the program may affect any kernel object in ways that the runtime does not see.
-static IS_BLIND: Shared<Cell<bool>> = Shared::cell(false);
+static HAS_UNTRACKED_KERNEL_EFFECTS: Shared<Cell<bool>> = Shared::cell(false);
 /// Whether the program may change a file's attributes through functions that the runtime does not intercept.
-static HAS_UNSEEN_ATTRIBUTES: Shared<Cell<bool>> = Shared::cell(false);
+static HAS_UNTRACKED_ATTRIBUTE_CHANGES: Shared<Cell<bool>> = Shared::cell(false);
 /// The inodes that a stream may write to, once for each such stream.
-static STREAMS: Held<Vec<u64>> = Held::new(Vec::new());
+static INODES_WRITTEN_BY_STDIO: Held<Vec<u64>> = Held::new(Vec::new());
 
 /// Checks the imports of the instrumented files for functions that change files or write to descriptors without being intercepted.
 pub fn note_imports(images: &[Image]) {
@@ -42,9 +43,9 @@ pub fn note_imports(images: &[Image]) {
         .flat_map(|image| &image.imports)
         .filter(|_| clocks::looks_for_unordered())
     {
-        match UNSEEN_CHANGES.iter().find(|part| name.contains(*part)) {
+        match UNINTERCEPTED_FILE_FUNCTIONS.iter().find(|part| name.contains(*part)) {
             Some(&"dprintf") => lose_sight(),
-            Some(_) => HAS_UNSEEN_ATTRIBUTES.set(true),
+            Some(_) => HAS_UNTRACKED_ATTRIBUTE_CHANGES.set(true),
             None => {}
         }
     }
@@ -52,25 +53,28 @@ pub fn note_imports(images: &[Image]) {
 
 /// Notes that from now on the program may affect any kernel object in ways that the runtime does not see.
 pub fn lose_sight() {
-    IS_BLIND.set(true);
+    HAS_UNTRACKED_KERNEL_EFFECTS.set(true);
 }
 
-/// Whether this run proves unordered races and sees every use of kernel objects, so that it can follow individual edges through them.
+/// Whether this run proves races by the lack of a happens-before order and sees every use of kernel objects, so that it can track
+/// individual edges through them.
 pub fn is_followed() -> bool {
     let has_others = scheduler().others.get() || peer::present() || inside::has_unseen_code();
-    clocks::looks_for_unordered() && !IS_BLIND.get() && !has_others
+    clocks::looks_for_unordered() && !HAS_UNTRACKED_KERNEL_EFFECTS.get() && !has_others
 }
 
 /// Whether the runtime sees every change of a file's attributes.
-pub fn sees_attributes() -> bool {
-    !HAS_UNSEEN_ATTRIBUTES.get()
+pub fn sees_all_attribute_changes() -> bool {
+    !HAS_UNTRACKED_ATTRIBUTE_CHANGES.get()
 }
 
 /// Notes that a stdio stream may write to this descriptor from now on. The runtime does not see such writes.
 pub fn stream_opened(fd: i32) {
     if clocks::looks_for_unordered() {
         match status(fd) {
-            stat if stat.st_mode & libc::S_IFMT == libc::S_IFREG => STREAMS.borrow_mut().push(stat.st_ino),
+            stat if stat.st_mode & libc::S_IFMT == libc::S_IFREG => {
+                INODES_WRITTEN_BY_STDIO.borrow_mut().push(stat.st_ino)
+            }
             stat if stat.st_mode & libc::S_IFMT == libc::S_IFCHR => {}
             _ => lose_sight(),
         }
@@ -79,7 +83,7 @@ pub fn stream_opened(fd: i32) {
 
 /// Notes that a stdio stream that may have written to this inode is closed.
 pub fn stream_closed(inode: u64) {
-    let streams = &mut *STREAMS.borrow_mut();
+    let streams = &mut *INODES_WRITTEN_BY_STDIO.borrow_mut();
     streams
         .iter()
         .position(|known| *known == inode)
@@ -87,8 +91,8 @@ pub fn stream_closed(inode: u64) {
 }
 
 /// Whether the runtime sees every write to this file. It does not for stdio streams, and a file without a name may be from `tmpfile`.
-pub fn sees_writes(stat: &libc::stat) -> bool {
-    stat.st_nlink > 0 && !STREAMS.borrow().contains(&stat.st_ino)
+pub fn sees_all_writes_to_file(stat: &libc::stat) -> bool {
+    stat.st_nlink > 0 && !INODES_WRITTEN_BY_STDIO.borrow().contains(&stat.st_ino)
 }
 
 /// Orders `t` after the threads that released these edge keys. With `None`, the information may have come from any thread.

@@ -1,4 +1,5 @@
-//! The locks of [prebuilt](crate::prebuilt) libraries, as parts of [cycles of waiting](lock_order).
+//! Tracks the locks inside [prebuilt](crate::prebuilt) (uninstrumented) libraries, so that they take part in [lock-order
+//! cycles](lock_order).
 //!
 //! Such a lock is a word that the detector has seen a locked instruction acquire. It counts only if the library function that the program
 //! called acquires it directly, which excludes the library's private locks. Its reported location is that call. A try-lock function cannot
@@ -12,12 +13,12 @@ use crate::thread::wait::Wait;
 use deadheat_model::{ObjectKind, Operation};
 
 /// The maximum number of stack bytes that a library function may have used when it acquires a lock, for the lock to count.
-const DEPTH: u64 = 256;
+const MAX_LIBRARY_FRAME_BYTES: u64 = 256;
 
 /// Runs `work` with the thread's frame set to the program's call into the library. `None` if the thread is not directly inside that call.
-fn at_call<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
+fn with_library_caller_frame<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
     let (inside, call): (Frame, Frame) = (t.frame.get(), t.library_call.get());
-    let is_near = (1..=DEPTH).contains(&call.stack.wrapping_sub(inside.stack));
+    let is_near = (1..=MAX_LIBRARY_FRAME_BYTES).contains(&call.stack.wrapping_sub(inside.stack));
     // SAFETY: the slot lies in the frames of the running thread.
     if !is_near || unsafe { *(call.stack as *const u64).sub(1) } != call.pc {
         return None;
@@ -28,13 +29,14 @@ fn at_call<R>(t: &Thread, work: impl FnOnce() -> R) -> Option<R> {
     Some(result)
 }
 
-/// The operation of a thread that is about to change a library's lock word: `usual`, or its part in the lock cycle that the run targets.
+/// The operation to announce to the scheduler before a thread changes a library's lock word: `usual`, or a lock acquisition if that is part
+/// of the deadlock cycle that the run tries to trigger.
 #[inline]
-pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
+pub fn operation_before_lock_word_write(t: &Thread, address: u64, usual: Operation) -> Operation {
     if !lock_order::directed() || clocks::holds_word(t.id, address) {
         return usual;
     }
-    at_call(t, || {
+    with_library_caller_frame(t, || {
         lock_order::coming(t, Wait::Lock(ObjectKind::LockWord, address), usual)
     })
     .unwrap_or(usual)
@@ -42,7 +44,7 @@ pub fn coming(t: &Thread, address: u64, usual: Operation) -> Operation {
 
 /// Updates the lock order after the thread may have acquired or released the library's lock word at this address.
 #[inline]
-pub fn changed(t: &Thread, address: u64) {
+pub fn after_lock_word_change(t: &Thread, address: u64) {
     if !lock_order::notes() && !lock_order::directed() {
         return;
     }
@@ -56,7 +58,7 @@ pub fn changed(t: &Thread, address: u64) {
     });
     let is_known = t.library_locks.borrow().iter().any(|(word, _)| word.address == address);
     if !is_known && clocks::holds_word(t.id, address) {
-        at_call(t, || {
+        with_library_caller_frame(t, || {
             lock_order::took_word(t, address);
             let spot = lock_order::directed().then(|| lock_order::spot(t));
             t.library_locks.borrow_mut().push((objects::object(address), spot));

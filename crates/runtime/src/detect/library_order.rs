@@ -1,20 +1,21 @@
 //! Accounts for the ordering that a [prebuilt] (uninstrumented) library may create with plain loads and stores.
 //!
 //! The lack of a happens-before edge proves no race if such a library may have run between the two accesses. So the pair is not marked as
-//! precise, and gets directed runs like a pair that a lock has ordered.
+//! certainly unordered. Like a pair that a lock has ordered, it gets runs whose schedule tries to make the accesses coincide.
 
 use crate::base::report;
 use crate::detect::clocks::{OBSERVER, Purpose};
 use crate::detect::refresh::change_clocks;
-use crate::prebuilt::{self, Library};
+use crate::prebuilt::{self, PatchedLibrary};
 use crate::thread::table;
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{Notice, Record, UnseenPlace};
 
 /// Notes that the thread executes code at this address. If that is in an unmodelled prebuilt library, it may synchronise there.
-pub fn passes(thread: ThreadId, address: u64) {
-    let is_new =
-        |library: &mut Library| (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone());
+pub fn on_possible_library_entry(thread: ThreadId, address: u64) {
+    let is_new = |library: &mut PatchedLibrary| {
+        (!core::mem::replace(&mut library.was_entered, true)).then(|| library.name.clone())
+    };
     let Some(new) =
         prebuilt::with_library(address, |library| (!library.is_modelled).then(|| is_new(library))).flatten()
     else {
@@ -31,10 +32,10 @@ pub fn passes(thread: ThreadId, address: u64) {
 /// Notes a context switch, at which either thread may be inside an uninstrumented library.
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
-    if prebuilt::exist() && from != to {
+    if prebuilt::is_any_library_patched() && from != to {
         [from, to]
             .into_iter()
-            .for_each(|thread| passes(thread, table::frame_of(thread).pc));
+            .for_each(|thread| on_possible_library_entry(thread, table::frame_of(thread).pc));
     }
 }
 

@@ -5,20 +5,20 @@
 
 use crate::base::bytes::c_string;
 use crate::base::sys::sys;
-use crate::detect::kernel_edges::{OTHERS, inode};
+use crate::detect::kernel_edges::{OTHERS, inode_edge_key};
 use crate::detect::{clocks, kernel_order, observe};
-use crate::os::usage::is_readable;
+use crate::os::usage::is_memory_readable;
 use crate::thread::Thread;
 use alloc::vec::Vec;
 use deadheat_model::ObjectKind;
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, c_char, c_int};
 
 /// The edge key that every creation or removal of a file name releases. A directory listing or a symbolic link can reveal any of those.
-const ALL_NAMES: u64 = OTHERS | 1 << 56;
+const ANY_NAME_CHANGE_EDGE_KEY: u64 = OTHERS | 1 << 56;
 /// The edge key for created files whose names the runtime does not know. Every path look-up acquires it.
-const UNKNOWN_NAME: u64 = ALL_NAMES | 1;
+const UNKNOWN_NAME_EDGE_KEY: u64 = ANY_NAME_CHANGE_EDGE_KEY | 1;
 /// The path prefixes of the pseudo-files that show the state of threads and descriptors.
-const VIEWS: [&[u8]; 4] = [b"/proc", b"/sys", b"/dev/fd", b"/dev/std"];
+const PSEUDO_FILE_PREFIXES: [&[u8]; 4] = [b"/proc", b"/sys", b"/dev/fd", b"/dev/std"];
 
 /// What a call finds out about a path.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,20 +38,20 @@ pub struct Path {
     text: *const c_char,
 }
 
-fn key(name: &[u8]) -> u64 {
+fn file_name_edge_key(name: &[u8]) -> u64 {
     let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
-    ALL_NAMES | 1 << 32 | u64::from(name.iter().fold(0x811c_9dc5, mix))
+    ANY_NAME_CHANGE_EDGE_KEY | 1 << 32 | u64::from(name.iter().fold(0x811c_9dc5, mix))
 }
 
 /// Whether this run predicts races and has unjoined threads that a path could order. Such a run follows only the edges through file names.
-fn predicts() -> bool {
+fn tracks_only_file_name_edges() -> bool {
     observe::follows_edges() && !clocks::looks_for_unordered() && crate::thread::table::all().unjoined.get() > 0
 }
 
 /// Adds a release after `t` has created a file whose name the runtime does not know.
 pub fn name_unknown(t: &Thread) {
     if clocks::looks_for_unordered() {
-        observe::release_edge(t.id, ObjectKind::Descriptor, UNKNOWN_NAME);
+        observe::release_edge(t.id, ObjectKind::Descriptor, UNKNOWN_NAME_EDGE_KEY);
     }
 }
 
@@ -64,19 +64,21 @@ impl Path {
         Path { directory, text }
     }
 
-    fn bytes(&self) -> &[u8] {
-        match is_readable(self.text as usize, 1) {
+    fn path_bytes(&self) -> &[u8] {
+        match is_memory_readable(self.text as usize, 1) {
             // SAFETY: the promise of `new`.
             true => unsafe { c_string(self.text) },
             false => &[],
         }
     }
 
-    fn names(&self) -> impl Iterator<Item = &[u8]> {
-        self.bytes().split(|byte| *byte == b'/').filter(|name| !name.is_empty())
+    fn components(&self) -> impl Iterator<Item = &[u8]> {
+        self.path_bytes()
+            .split(|byte| *byte == b'/')
+            .filter(|name| !name.is_empty())
     }
 
-    fn status(&self, flags: c_int) -> Option<libc::stat> {
+    fn stat_with_flags(&self, flags: c_int) -> Option<libc::stat> {
         let mut stat = core::mem::MaybeUninit::<libc::stat>::zeroed();
         // SAFETY: the kernel checks the path and fills the buffer.
         unsafe {
@@ -91,24 +93,28 @@ impl Path {
         }
     }
 
-    fn keys(&self, look: Look) -> Option<Vec<u64>> {
-        if !kernel_order::is_followed() || VIEWS.iter().any(|view| self.bytes().starts_with(view)) {
+    fn edge_keys_for_lookup(&self, look: Look) -> Option<Vec<u64>> {
+        if !kernel_order::is_followed()
+            || PSEUDO_FILE_PREFIXES
+                .iter()
+                .any(|view| self.path_bytes().starts_with(view))
+        {
             return None;
         }
         let (mut keys, kind) = (
-            Vec::from_iter(self.names().map(key).chain([UNKNOWN_NAME])),
+            Vec::from_iter(self.components().map(file_name_edge_key).chain([UNKNOWN_NAME_EDGE_KEY])),
             |stat: &libc::stat| stat.st_mode & S_IFMT,
         );
         let is_link = self
-            .status(libc::AT_SYMLINK_NOFOLLOW)
+            .stat_with_flags(libc::AT_SYMLINK_NOFOLLOW)
             .is_some_and(|stat| kind(&stat) == S_IFLNK);
-        keys.extend(is_link.then_some(ALL_NAMES));
-        match self.status(0).filter(|_| look != Look::Existence) {
-            Some(_) if !kernel_order::sees_attributes() => return None,
+        keys.extend(is_link.then_some(ANY_NAME_CHANGE_EDGE_KEY));
+        match self.stat_with_flags(0).filter(|_| look != Look::Existence) {
+            Some(_) if !kernel_order::sees_all_attribute_changes() => return None,
             Some(_) if look == Look::Permission => {}
-            Some(stat) if kind(&stat) == S_IFDIR => keys.push(ALL_NAMES),
-            Some(stat) if kind(&stat) == S_IFREG && !kernel_order::sees_writes(&stat) => return None,
-            Some(stat) => keys.push(inode(&stat)),
+            Some(stat) if kind(&stat) == S_IFDIR => keys.push(ANY_NAME_CHANGE_EDGE_KEY),
+            Some(stat) if kind(&stat) == S_IFREG && !kernel_order::sees_all_writes_to_file(&stat) => return None,
+            Some(stat) => keys.push(inode_edge_key(&stat)),
             None => {}
         }
         Some(keys)
@@ -116,16 +122,17 @@ impl Path {
 
     /// Orders `t` after the file system changes that its look-up of this path can reveal.
     pub fn look_up(self, t: &Thread, look: Look) {
-        if predicts() {
-            self.names()
-                .for_each(|name| observe::acquire_edge(t.id, ObjectKind::Descriptor, key(name)));
+        if tracks_only_file_name_edges() {
+            self.components()
+                .for_each(|name| observe::acquire_edge(t.id, ObjectKind::Descriptor, file_name_edge_key(name)));
         }
-        kernel_order::learn(t, self.keys(look));
+        kernel_order::learn(t, self.edge_keys_for_lookup(look));
     }
 
     /// Notes what is at this path before a call that may change it.
     pub fn before_change(self) -> Watched {
-        let before = (clocks::looks_for_unordered() || predicts()).then(|| self.status(libc::AT_SYMLINK_NOFOLLOW));
+        let before = (clocks::looks_for_unordered() || tracks_only_file_name_edges())
+            .then(|| self.stat_with_flags(libc::AT_SYMLINK_NOFOLLOW));
         Watched { path: self, before }
     }
 }
@@ -145,20 +152,26 @@ impl Watched {
         path.look_up(t, Look::Existence);
         let Some(before) = self.before else { return };
         let release = |key: u64| observe::release_edge(t.id, ObjectKind::Descriptor, key);
-        let (after, number) = (path.status(libc::AT_SYMLINK_NOFOLLOW), |stat: libc::stat| stat.st_ino);
+        let (after, number) = (path.stat_with_flags(libc::AT_SYMLINK_NOFOLLOW), |stat: libc::stat| {
+            stat.st_ino
+        });
         // A link may have led the call to another name.
         let is_link = before.is_some_and(|stat| stat.st_mode & S_IFMT == S_IFLNK);
         if before.map(number) != after.map(number) || is_link {
-            path.names()
+            path.components()
                 .last()
-                .map(key)
+                .map(file_name_edge_key)
                 .into_iter()
-                .chain([ALL_NAMES])
+                .chain([ANY_NAME_CHANGE_EDGE_KEY])
                 .for_each(release);
         }
         let size = |stat: Option<libc::stat>| stat.map(|stat| (stat.st_ino, stat.st_size));
         if size(before) != size(after) || is_link {
-            before.iter().chain(&path.status(0)).map(inode).for_each(release);
+            before
+                .iter()
+                .chain(&path.stat_with_flags(0))
+                .map(inode_edge_key)
+                .for_each(release);
         }
     }
 }

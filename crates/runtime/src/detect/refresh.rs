@@ -18,22 +18,22 @@ pub fn change_clocks(t: ThreadId, change: impl FnOnce(&mut HappensBefore)) {
     view::report_writes(&mut clocks);
     change(&mut clocks);
     if OBSERVER.purpose.get() == Purpose::Granules {
-        return refresh_granules(&mut clocks, t);
+        return sync_granule_detector_with_clocks(&mut clocks, t);
     }
     drop(clocks);
-    refresh_others(t);
+    sync_other_detectors_with_clocks(t);
 }
 
 #[inline(never)]
-fn refresh_granules(clocks: &mut HappensBefore, t: ThreadId) {
+fn sync_granule_detector_with_clocks(clocks: &mut HappensBefore, t: ThreadId) {
     granules::refresh(clocks, t);
 }
 
 #[inline(never)]
-fn refresh_others(t: ThreadId) {
+fn sync_other_detectors_with_clocks(t: ThreadId) {
     match OBSERVER.purpose.get() {
         Purpose::Statements => {
-            crate::detect::hand_offs::update(t);
+            crate::detect::hand_offs::update_release_acquire_log(t);
             statements::refresh();
         }
         Purpose::Functions => functions::changed(),

@@ -9,7 +9,7 @@
 
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
-use crate::detect::repeated_loads::{self, Key, Passed};
+use crate::detect::repeated_loads::{self, BatchedWrite, Key};
 use crate::detect::{clocks, granules, shadow};
 use crate::direct::thread_states;
 use crate::site::Site;
@@ -17,73 +17,73 @@ use alloc::vec::Vec;
 use deadheat_detect::AtomicState;
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 
-/// The slots of the transition table. A loop over bytes has a few hundred transitions, and two that share a slot both take the ordinary
-/// path.
-const TRANSITIONS: usize = 4096;
+/// The number of slots in the cache of the effects that atomic writes have on the detector's state. A loop over bytes has a few hundred
+/// such transitions, and two that share a slot both take the ordinary path.
+const WRITE_EFFECT_CACHE_SLOTS: usize = 4096;
 
 /// The detector's state for one address: its shadow cell, its history set and its release sequences.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct State {
+struct AddressDetectorState {
     cell: u64,
     set: u32,
     releases: AtomicState,
 }
 
-impl State {
+impl AddressDetectorState {
     #[inline(always)]
-    fn at(address: u64) -> Option<State> {
+    fn of_address(address: u64) -> Option<AddressDetectorState> {
         let (cell, set) = shadow::state(address)?;
-        let releases = clocks::clocks()?.atomic_state(address);
-        Some(State { cell, set, releases })
+        let releases = clocks::clocks()?.atomic_state_at(address);
+        Some(AddressDetectorState { cell, set, releases })
     }
 }
 
 /// The cached effect of one statement on the detector's state for an address.
 #[derive(Clone, Copy)]
-struct Transition {
+struct CachedWriteEffect {
     /// The statement, the stack pointer, and the table's generation plus the address modulo 8.
     key: (u64, u64, u64),
-    before: State,
-    after: State,
-    detail: u64,
+    before: AddressDetectorState,
+    after: AddressDetectorState,
+    schedule_hash_input: u64,
     size: u32,
     kind: SiteKind,
 }
 
-struct Table {
-    transitions: Vec<Transition>,
+struct WriteEffectCache {
+    transitions: Vec<CachedWriteEffect>,
     /// The current generation of the table, a multiple of 8. Entries of earlier generations are invalid.
     generation: u64,
     /// A filter with one bit, chosen by hash, for each statement that has a transition.
     statements: u64,
-    /// The value of [`deadheat_detect::HappensBefore::state_reuses`] in this generation of the table.
+    /// The value of [`deadheat_detect::HappensBefore::state_index_reuse_count`] in this generation of the table.
     reuses: u64,
 }
 
-static TABLE: Held<Table> = Held::new(Table {
+static WRITE_EFFECT_CACHE: Held<WriteEffectCache> = Held::new(WriteEffectCache {
     transitions: Vec::new(),
     generation: 8,
     statements: 0,
     reuses: 0,
 });
 
-const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
+const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[inline(always)]
-fn bit(key: Key) -> u64 {
-    1 << (key.statement.wrapping_mul(MIX) >> 58)
+fn statement_bloom_filter_bit(key: Key) -> u64 {
+    1 << (key.statement.wrapping_mul(HASH_MULTIPLIER) >> 58)
 }
 
 #[inline(always)]
-fn slot(key: Key, found: State) -> usize {
-    let numbers = u64::from(found.set) << 44 ^ u64::from(found.releases.number()) << 22;
-    let mixed = ((key.statement << 3) + key.address % 8).wrapping_mul(MIX) ^ found.cell ^ numbers;
-    (mixed.wrapping_mul(MIX) >> (64 - TRANSITIONS.ilog2())) as usize
+fn cache_slot_index(key: Key, found: AddressDetectorState) -> usize {
+    let numbers = u64::from(found.set) << 44 ^ u64::from(found.releases.state_table_index()) << 22;
+    let mixed = ((key.statement << 3) + key.address % 8).wrapping_mul(HASH_MULTIPLIER) ^ found.cell ^ numbers;
+    (mixed.wrapping_mul(HASH_MULTIPLIER) >> (64 - WRITE_EFFECT_CACHE_SLOTS.ilog2())) as usize
 }
 
-impl Table {
+impl WriteEffectCache {
     #[inline(always)]
-    fn key(&self, key: Key) -> (u64, u64, u64) {
+    fn key_in_current_generation(&self, key: Key) -> (u64, u64, u64) {
         (key.statement, key.stack, self.generation + key.address % 8)
     }
 }
@@ -91,25 +91,25 @@ impl Table {
 /// Tries the fast path for the calling thread's next atomic operation. Returns true if its effect was cached and it is fully handled.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
-    let (table, address) = (&mut *TABLE.borrow_mut(), key.address);
-    if !repeated_loads::is_open() || table.statements & bit(key) == 0 {
+    let (table, address) = (&mut *WRITE_EFFECT_CACHE.borrow_mut(), key.address);
+    if !repeated_loads::is_open() || table.statements & statement_bloom_filter_bit(key) == 0 {
         return false;
     }
-    let (Some(found), Some(clocks)) = (State::at(address), &mut clocks::clocks()) else {
+    let (Some(found), Some(clocks)) = (AddressDetectorState::of_address(address), &mut clocks::clocks()) else {
         return false;
     };
-    let known = &table.transitions[slot(key, found)];
-    if known.key != table.key(key) || known.before != found {
+    let known = &table.transitions[cache_slot_index(key, found)];
+    if known.key != table.key_in_current_generation(key) || known.before != found {
         return false;
     }
     let after = known.after;
-    let passed = Passed {
+    let passed = BatchedWrite {
         kind: known.kind,
         address,
         value: thread_states::value(address, known.size.into()),
-        detail: known.detail,
+        schedule_hash_input: known.schedule_hash_input,
     };
-    if !repeated_loads::pass_write(passed) {
+    if !repeated_loads::try_batch_write(passed) {
         return false;
     }
     if (after.cell, after.set) != (found.cell, found.set) {
@@ -125,7 +125,7 @@ pub fn passes(key: Key) -> bool {
 /// The detector's state just before an atomic write takes the ordinary path, kept so that the write's effect can be cached.
 #[derive(Clone, Copy)]
 pub struct Write {
-    found: State,
+    found: AddressDetectorState,
     conflicts: u64,
 }
 
@@ -134,57 +134,58 @@ impl Write {
     #[inline]
     pub fn before(site: &Site, address: u64) -> Option<Write> {
         let may_repeat = match site.kind {
-            SiteKind::AtomicLoad => repeated_loads::is_full(),
+            SiteKind::AtomicLoad => repeated_loads::is_load_cache_full(),
             SiteKind::AtomicCompareExchange => false,
             _ => site.order == MemoryOrder::Relaxed,
         };
-        if !may_repeat || check::purpose() == Use::Nothing || !repeated_loads::is_long() {
+        if !may_repeat || check::purpose() == Use::Nothing || !repeated_loads::is_caching_operations() {
             return None;
         }
         // In run 2, a cell marks a granule whose accesses are all recorded.
-        let found = State::at(address).filter(|found| check::purpose() == Use::Granules || found.cell == 0)?;
+        let found = AddressDetectorState::of_address(address)
+            .filter(|found| check::purpose() == Use::Granules || found.cell == 0)?;
         let conflicts = granules::atomic_conflicts();
         Some(Write { found, conflicts })
     }
 
     /// Caches the effect of the finished write, which has changed no clock. Returns false if the write cannot be repeated on the fast path.
-    pub fn note(self, thread: ThreadId, site: &Site, key: Key, detail: u64) -> bool {
-        let (Some(after), Some(clocks)) = (State::at(key.address), &mut clocks::clocks()) else {
+    pub fn cache_write_effect(self, thread: ThreadId, site: &Site, key: Key, detail: u64) -> bool {
+        let (Some(after), Some(clocks)) = (AddressDetectorState::of_address(key.address), &mut clocks::clocks()) else {
             return false;
         };
-        let can_repeat = clocks.can_repeat(thread, key.address, self.found.releases);
+        let can_repeat = clocks.can_reuse_atomic_transition(thread, key.address, self.found.releases);
         if !can_repeat || self.conflicts != granules::atomic_conflicts() {
             return false;
         }
-        let table = &mut *TABLE.borrow_mut();
-        let transition = Transition {
-            key: table.key(key),
+        let table = &mut *WRITE_EFFECT_CACHE.borrow_mut();
+        let transition = CachedWriteEffect {
+            key: table.key_in_current_generation(key),
             before: self.found,
             after,
-            detail,
+            schedule_hash_input: detail,
             size: site.size,
             kind: site.kind,
         };
         // Any valid transition will do for the other slots.
-        table.transitions.resize(TRANSITIONS, transition);
-        table.transitions[slot(key, self.found)] = transition;
-        table.statements |= bit(key);
+        table.transitions.resize(WRITE_EFFECT_CACHE_SLOTS, transition);
+        table.transitions[cache_slot_index(key, self.found)] = transition;
+        table.statements |= statement_bloom_filter_bit(key);
         true
     }
 }
 
 /// Invalidates all cached transitions, as is needed when a stretch of atomic operations without a clock change ends.
 #[inline(always)]
-pub fn forget() {
-    let table = &mut *TABLE.borrow_mut();
+pub fn invalidate_cached_effects() {
+    let table = &mut *WRITE_EFFECT_CACHE.borrow_mut();
     (table.generation, table.statements) = (table.generation + 8, 0);
 }
 
-/// Forgets the transitions if an operation on the ordinary path may have given one of their states another meaning.
+/// Invalidates the cached effects of writes if an operation on the ordinary path may have reused one of their state IDs for another state.
 #[inline]
-pub fn check_states() {
-    let reuses = clocks::clocks().map_or(0, |clocks| clocks.state_reuses());
-    if core::mem::replace(&mut TABLE.borrow_mut().reuses, reuses) != reuses {
-        forget();
+pub fn clear_cache_if_state_ids_reused() {
+    let reuses = clocks::clocks().map_or(0, |clocks| clocks.state_index_reuse_count());
+    if core::mem::replace(&mut WRITE_EFFECT_CACHE.borrow_mut().reuses, reuses) != reuses {
+        invalidate_cached_effects();
     }
 }

@@ -20,11 +20,11 @@ use deadheat_wire::record::{Notice, Pair, Record, Witness};
 use hashbrown::{HashMap, HashSet};
 
 /// The maximum number of access origins (site, stack and locks) that keep their locksets. Further ones are recorded as holding no lock.
-const MAX_ORIGINS: usize = 1 << 22;
+const MAX_ACCESS_ORIGINS_WITH_LOCKSETS: usize = 1 << 22;
 
 /// Where an access is made, and under which locks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Origin {
+struct AccessOrigin {
     site: SiteId,
     kind: SiteKind,
     stack: u32,
@@ -32,14 +32,14 @@ struct Origin {
 }
 
 #[derive(Default)]
-struct Origins {
-    list: Vec<Origin>,
-    numbers: HashMap<Origin, u32, FixedState>,
+struct AccessOriginTable {
+    list: Vec<AccessOrigin>,
+    numbers: HashMap<AccessOrigin, u32, FixedState>,
 }
 
-impl Origins {
-    fn number(&mut self, mut origin: Origin) -> u32 {
-        if self.list.len() >= MAX_ORIGINS {
+impl AccessOriginTable {
+    fn intern_origin(&mut self, mut origin: AccessOrigin) -> u32 {
+        if self.list.len() >= MAX_ACCESS_ORIGINS_WITH_LOCKSETS {
             origin.locks = Lockset::EMPTY;
         }
         *self.numbers.entry(origin).or_insert_with(|| {
@@ -50,33 +50,33 @@ impl Origins {
 }
 
 #[derive(Default)]
-struct Run {
+struct SingleRunDetector {
     accesses: RecentAccesses,
-    origins: Origins,
+    origins: AccessOriginTable,
     /// The pairs of sites that were already reported, each with whether the race is certain.
     reported: HashSet<(SiteId, SiteId, bool), FixedState>,
 }
 
-static RUN: Held<Option<Box<Run>>> = Held::new(None);
+static SINGLE_RUN_DETECTOR: Held<Option<Box<SingleRunDetector>>> = Held::new(None);
 /// Whether this run detects races in a single pass. Any thread may read this flag.
-static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
+static IS_SINGLE_RUN_DETECTION_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Starts single-run race detection, which checks all memory.
 pub fn start() {
-    *RUN.borrow_mut() = Some(Box::default());
-    IS_ON.set(true);
+    *SINGLE_RUN_DETECTOR.borrow_mut() = Some(Box::default());
+    IS_SINGLE_RUN_DETECTION_ON.set(true);
     check::set_context(u32::MAX);
 }
 
 /// Whether this is an observed run, which detects races in a single pass because it cannot be repeated.
 #[inline(always)]
 pub fn is_on() -> bool {
-    IS_ON.get()
+    IS_SINGLE_RUN_DETECTION_ON.get()
 }
 
 /// Drops the access history in the child of a fork, where the other threads are gone and the memory is the child's own.
 pub fn forked() {
-    if let Some(run) = &mut *RUN.borrow_mut() {
+    if let Some(run) = &mut *SINGLE_RUN_DETECTOR.borrow_mut() {
         // Freeing the pages would copy them.
         core::mem::forget(core::mem::take(&mut run.accesses));
     }
@@ -84,8 +84,8 @@ pub fn forked() {
 
 /// Forgets the accesses to a memory range that is being reused for another object.
 pub fn forget(start: u64, len: u64) {
-    if let Some(run) = &mut *RUN.borrow_mut() {
-        run.accesses.forget(start, len);
+    if let Some(run) = &mut *SINGLE_RUN_DETECTOR.borrow_mut() {
+        run.accesses.clear_address_range(start, len);
     }
 }
 
@@ -98,7 +98,7 @@ pub fn access(
     (bytes, frame): (ByteRange, Frame),
     granules: impl Iterator<Item = (u64, u8)>,
 ) {
-    let (Some(run), Some(mut clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
+    let (Some(run), Some(mut clocks)) = (&mut *SINGLE_RUN_DETECTOR.borrow_mut(), clocks::clocks()) else {
         return;
     };
     if table::all().count() == 1 || annotations::excuse(thread, flags.write, bytes) {
@@ -109,7 +109,7 @@ pub fn access(
     let (mut number, mut races) = (None, Vec::new());
     let mut origin = || {
         let pc = if site.nop == 0 { site::nop_of(site.id) } else { site.nop };
-        run.origins.number(Origin {
+        run.origins.intern_origin(AccessOrigin {
             site: site.id,
             kind: site.kind,
             stack: stacks::number(Frame { pc, ..frame }, true, stack::bounds(frame.frame)),
@@ -118,7 +118,7 @@ pub fn access(
     };
     for (granule, mask) in granules {
         // The parts of a large block that were never used need no history.
-        if site.kind == SiteKind::Free && !run.accesses.has_page(granule) {
+        if site.kind == SiteKind::Free && !run.accesses.has_accesses_in_page(granule) {
             continue;
         }
         let new = RecentAccess {
@@ -137,21 +137,22 @@ pub fn access(
             }
         };
         let witness = || *number.get_or_insert_with(&mut origin);
-        run.accesses.access(&clocks, granule, new, witness, race);
+        run.accesses
+            .check_and_record_access(&clocks, granule, new, witness, race);
     }
     races.retain(|(_, old, _)| !stream_locks::excludes(&clocks, [run.origins.list[old.witness as usize].locks, locks]));
     drop(clocks);
     for (granule, old, new) in races {
-        run.report(granule, [old, new], frame);
+        run.report_race(granule, [old, new], frame);
     }
 }
 
-impl Run {
+impl SingleRunDetector {
     #[cold]
-    fn report(&mut self, granule: u64, pair: [RecentAccess; 2], frame: Frame) {
+    fn report_race(&mut self, granule: u64, pair: [RecentAccess; 2], frame: Frame) {
         let origin = |access: &RecentAccess| self.origins.list[access.witness as usize];
         let [a, b] = pair.each_ref().map(|access| origin(access).site);
-        let precise = pair.iter().all(|access| !access.flags.inexact) && !unseen::may_have_run();
+        let precise = pair.iter().all(|access| !access.flags.inexact) && !unseen::may_have_run_uninstrumented();
         if !self.reported.insert((a.min(b), a.max(b), precise)) {
             return;
         }
@@ -187,7 +188,11 @@ impl Run {
 
 /// At the end of the run, writes a notice if the access history had to be dropped.
 pub fn finish() {
-    if let Some(count @ 1..) = RUN.borrow().as_ref().map(|run| run.accesses.restarts) {
+    if let Some(count @ 1..) = SINGLE_RUN_DETECTOR
+        .borrow()
+        .as_ref()
+        .map(|run| run.accesses.overflow_resets)
+    {
         let what = "histories of all memory dropped".into();
         report::write(&Record::Notice(Notice::Cut { what, count }));
     }

@@ -10,7 +10,7 @@ use deadheat_detect::{HappensBefore, Lockset};
 use deadheat_model::{LockMode, ObjectKind, ThreadId};
 use deadheat_wire::object::FLAG_STREAM;
 
-/// Whether the site's access is made under the lock of a stream.
+/// Whether this instrumented access is made under the lock of a stdio stream.
 #[inline(always)]
 pub fn covers(site: &Site) -> bool {
     site.flags & FLAG_STREAM != 0 && !site.kind.is_atomic()

@@ -8,12 +8,13 @@ use deadheat_model::ThreadId;
 /// The detector state that assembly thunks read, mostly the running thread's. Valid in the first detection run while `context` is nonzero.
 #[repr(C)]
 pub struct View {
-    /// The context that shadow cells are compared with. It is 0 in the second detection run, and `u32::MAX` in an observed (single-pass)
-    /// run.
+    /// The ID of the running thread's clock and lockset, which shadow cells are compared with. It is 0 in the second detection run, and
+    /// `u32::MAX` in a run that detects races in a single pass.
     pub context: Cell<u32>,
     pub thread: Cell<u32>,
     pub lockset: Cell<Lockset>,
-    /// No other thread has made an access since the running one entered a context above this ([`deadheat_detect::Contexts::before_turn`]).
+    /// No other thread has made an access since the running one entered a context (a clock and lockset) whose ID is above this value
+    /// ([`deadheat_detect::Contexts::before_turn`]).
     pub before_turn: Cell<u32>,
     /// The first components of the running thread's vector clock. The field `threads` is their number.
     pub epochs: Cell<*const Epoch>,

@@ -8,24 +8,25 @@ use crate::detect::clocks;
 use crate::sched::token;
 use crate::thread::{Thread, table};
 use deadheat_model::ThreadId;
-use deadheat_wire::extension::AddedLock;
+use deadheat_wire::extension::InjectedLockLocation;
 
-fn holds(t: &Thread, lock: u64) -> bool {
+fn thread_holds_lock(t: &Thread, lock: u64) -> bool {
     t.locks.borrow().iter().any(|held| held.1 == lock) || clocks::holds_word(t.id, lock)
 }
 
-/// Before an access, waits until the lock that the plan adds is free. Returns false if the plan adds none, or the thread holds it already.
+/// Before an access, waits until the extra lock that the plan simulates as a fix is free. Returns false if the plan has no such lock, or
+/// the thread holds it already.
 #[inline]
 pub fn take(thread: ThreadId, address: u64) -> bool {
     let lock = match settings::plan().and_then(|plan| plan.extension.third.added_lock) {
         None => return false,
-        Some(AddedLock::At(lock)) => lock,
-        Some(AddedLock::Beside(distance)) => address.wrapping_add_signed(distance),
+        Some(InjectedLockLocation::At(lock)) => lock,
+        Some(InjectedLockLocation::Beside(distance)) => address.wrapping_add_signed(distance),
     };
-    if table::thread(thread).is_some_and(|t| holds(t, lock)) {
+    if table::thread(thread).is_some_and(|t| thread_holds_lock(t, lock)) {
         return false;
     }
-    while table::threads().any(|t| holds(t, lock)) {
+    while table::threads().any(|t| thread_holds_lock(t, lock)) {
         token::yield_spin(None);
     }
     true

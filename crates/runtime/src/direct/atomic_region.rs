@@ -1,12 +1,13 @@
 //! Tests the advice to make two operations one atomic step, by not preempting a thread between them.
 
 use crate::thread::{InRegion, Thread};
-use deadheat_wire::extension::AtomicRegion;
+use deadheat_wire::extension::NonPreemptibleRegion;
 use deadheat_wire::weak::AtomicOperation;
 
-/// Updates whether a thread is inside the region where it must not be preempted, when it reaches an operation with this call stack.
-pub fn comes(thread: &Thread, region: AtomicRegion, stack: &[u64]) {
-    let is_at = |key: u64| AtomicOperation::keys(stack).any(|own| own == key);
+/// Called when a thread reaches an operation with this call stack. Updates whether the thread is inside the region in which it must not be
+/// preempted.
+pub fn comes(thread: &Thread, region: NonPreemptibleRegion, stack: &[u64]) {
+    let is_at = |key: u64| AtomicOperation::stack_prefix_hashes(stack).any(|own| own == key);
     let left = match thread.region.get() {
         InRegion::Outside => 0,
         InRegion::Entering => region.max_steps,

@@ -7,36 +7,43 @@ use crate::base::held::Held;
 use alloc::vec::Vec;
 
 /// The maximum number of freed blocks that wait for reuse.
-const BLOCKS: usize = 16;
+const MAX_REUSABLE_BLOCKS: usize = 16;
 /// The usable size of the largest block that is kept for reuse.
-const LARGEST: u64 = 4096;
-/// A block serves a request that is less than this many bytes smaller.
-const ROUNDING: u64 = 24;
+const MAX_REUSABLE_BLOCK_BYTES: u64 = 4096;
+/// A freed block is reused for an allocation only if fewer than this many of its bytes would be left over.
+const REUSED_BLOCK_SLACK_LIMIT_BYTES: u64 = 24;
 
 /// The start and usable size of each freed block that waits for reuse, the newest last. `None` if blocks are not reused.
-static FREED: Held<Option<Vec<(u64, u64)>>> = Held::new(None);
+static REUSABLE_BLOCKS: Held<Option<Vec<(u64, u64)>>> = Held::new(None);
 
 /// Starts to reuse freed blocks immediately.
 pub fn start() {
-    *FREED.borrow_mut() = Some(Vec::new());
+    *REUSABLE_BLOCKS.borrow_mut() = Some(Vec::new());
 }
 
 /// Keeps a freed block. Returns the block that must go back to the allocator instead, if there is one.
 #[inline]
 pub fn keep(block: u64, usable: u64) -> Option<u64> {
-    let Some(mut freed) = FREED.some_mut().filter(|_| usable <= LARGEST) else {
+    let Some(mut freed) = REUSABLE_BLOCKS
+        .some_mut()
+        .filter(|_| usable <= MAX_REUSABLE_BLOCK_BYTES)
+    else {
         return Some(block);
     };
     freed.push((block, usable));
-    (freed.len() > BLOCKS).then(|| freed.remove(0).0)
+    (freed.len() > MAX_REUSABLE_BLOCKS).then(|| freed.remove(0).0)
 }
 
 /// Takes the most recently freed block that fits an allocation of this size, if one was kept.
 #[inline]
 pub fn take(size: u64) -> Option<u64> {
     crate::thread::table::me_unsettled()?;
-    let mut freed = FREED.some_mut()?;
-    let fits = |&(_, usable): &(u64, u64)| usable.checked_sub(size).is_some_and(|spare| spare < ROUNDING);
+    let mut freed = REUSABLE_BLOCKS.some_mut()?;
+    let fits = |&(_, usable): &(u64, u64)| {
+        usable
+            .checked_sub(size)
+            .is_some_and(|spare| spare < REUSED_BLOCK_SLACK_LIMIT_BYTES)
+    };
     let at = freed.iter().rposition(fits)?;
     Some(freed.remove(at).0)
 }

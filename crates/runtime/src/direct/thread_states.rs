@@ -1,4 +1,4 @@
-//! Per-thread state: the latest access at a target statement, and the recent atomic operations.
+//! Per-thread state: the latest access at a statement that the run is directed at, and the recent atomic operations.
 
 use crate::base::frames::Frame;
 use crate::base::held::{Held, RefMut};
@@ -21,7 +21,7 @@ pub struct Place {
 }
 
 #[derive(Clone, Copy, Default)]
-pub struct State {
+pub struct ThreadAccessState {
     pub place: Option<Place>,
     pub spin: SpinDetector,
     /// A hash of the thread's local variables when it last spun.
@@ -31,20 +31,20 @@ pub struct State {
     /// The address of the thread's last atomic operation.
     pub last: u64,
     /// The value that the thread's last locked instruction in a prebuilt library found in memory.
-    pub found: u64,
+    pub locked_instruction_value: u64,
     /// The addresses of the thread's last read-modify-writes, the newest first.
-    pub recent: [u64; RECENT],
+    pub recent_rmw_addresses: [u64; MAX_RECENT_RMW_ADDRESSES],
 }
 
-const RECENT: usize = 8;
+const MAX_RECENT_RMW_ADDRESSES: usize = 8;
 
-static STATES: Held<Vec<State>> = Held::new(Vec::new());
+static THREAD_STATES: Held<Vec<ThreadAccessState>> = Held::new(Vec::new());
 
-impl State {
+impl ThreadAccessState {
     #[inline(always)]
     pub fn updated(&mut self, address: u64) {
         let mut moved = address;
-        for recent in &mut self.recent {
+        for recent in &mut self.recent_rmw_addresses {
             moved = core::mem::replace(recent, moved);
             if moved == address {
                 break;
@@ -54,34 +54,34 @@ impl State {
 }
 
 #[inline(always)]
-pub fn state(thread: ThreadId) -> RefMut<'static, State> {
-    STATES.borrow_mut().map(|states| {
+pub fn state(thread: ThreadId) -> RefMut<'static, ThreadAccessState> {
+    THREAD_STATES.borrow_mut().map(|states| {
         if states.len() <= thread.index() {
-            add_states(states, thread);
+            grow_states_to_include(states, thread);
         }
         &mut states[thread.index()]
     })
 }
 
 #[cold]
-fn add_states(states: &mut Vec<State>, last: ThreadId) {
-    states.resize(last.index() + 1, State::default());
+fn grow_states_to_include(states: &mut Vec<ThreadAccessState>, last: ThreadId) {
+    states.resize(last.index() + 1, ThreadAccessState::default());
 }
 
 /// The number of further loads that the thread can make before the spin detector could report a spin loop.
 #[inline]
-pub fn loads_before_spin(thread: ThreadId) -> u32 {
-    state(thread).spin.spare()
+pub fn loads_until_spin_detectable(thread: ThreadId) -> u32 {
+    state(thread).spin.operations_until_spin_possible()
 }
 
 /// Feeds a batch of repeated atomic operations to the spin detector. `read` gives the kind, the address and the found value of each.
 #[inline]
-pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
+pub fn feed_spin_detector<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
     if let Some(last) = operations.last() {
         let mut state = state(thread);
         state.last = read(last).1;
-        if state.spin.passed(operations, read) {
-            advances(thread);
+        if state.spin.process_past_operations(operations, read) {
+            mark_thread_advanced(thread);
         }
     }
 }
@@ -89,17 +89,20 @@ pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteK
 /// Accounts for the writes in a batch of repeated atomic operations: stores count as progress, and read-modify-writes become the recent
 /// ones.
 #[inline]
-pub fn passed_writes(thread: ThreadId, operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone) {
+pub fn note_batched_atomic_writes(
+    thread: ThreadId,
+    operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone,
+) {
     if operations.clone().any(|(kind, ..)| kind == SiteKind::AtomicStore) {
         crate::sched::state::progress();
     }
-    let (mut newest, mut count) = ([0; RECENT], 0);
+    let (mut newest, mut count) = ([0; MAX_RECENT_RMW_ADDRESSES], 0);
     for (_, address, _) in operations.rev().filter(|(kind, ..)| updates(*kind)) {
         if !newest[..count].contains(&address) {
             newest[count] = address;
             count += 1;
         }
-        if count == RECENT {
+        if count == MAX_RECENT_RMW_ADDRESSES {
             break;
         }
     }
@@ -114,16 +117,16 @@ pub fn updates(kind: SiteKind) -> bool {
     !matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore)
 }
 
-/// Whether the thread's last atomic operation read what it had waited for.
-pub fn waited(thread: ThreadId) -> bool {
+/// Whether the thread's last atomic operation read the value that the thread had been polling for.
+pub fn has_read_awaited_value(thread: ThreadId) -> bool {
     state(thread).spin.waited
 }
 
 /// The addresses of the thread's last atomic operation and of its last read-modify-writes, the newest first; 0 where there
 /// was none.
-pub fn recent_atomics(thread: ThreadId) -> (u64, [u64; 8]) {
+pub fn recent_atomic_addresses(thread: ThreadId) -> (u64, [u64; 8]) {
     let state = state(thread);
-    (state.last, state.recent)
+    (state.last, state.recent_rmw_addresses)
 }
 
 /// The thread's current or most recent access at an instrumented site.
@@ -150,19 +153,20 @@ pub fn value(address: u64, len: u64) -> u64 {
     }
 }
 
-/// Notes an atomic operation that finds this value. Returns the loop if the thread spins.
+/// Feeds an atomic operation, and the value that it finds in memory, to the thread's spin detector. Returns the spin loop if the thread is
+/// in one.
 #[inline(always)]
 pub fn operation(thread: ThreadId, kind: SiteKind, address: u64, found: u64) -> Option<Spin> {
     let mut state = state(thread);
-    let spin = state.spin.operation(kind, address, found);
-    if state.spin.advanced {
-        advances(thread);
+    let spin = state.spin.on_atomic_operation(kind, address, found);
+    if state.spin.made_progress {
+        mark_thread_advanced(thread);
     }
     spin
 }
 
 #[inline]
-fn advances(thread: ThreadId) {
+fn mark_thread_advanced(thread: ThreadId) {
     if let Some(t) = crate::thread::table::thread(thread) {
         t.has_advanced.set(true);
     }

@@ -3,19 +3,19 @@
 //! The flag [`IS_EMULATED`] is also the selector of syscall user dispatch. It is cleared inside the layer, whose own calls therefore
 //! reach the kernel.
 
-use super::calls::{Call, Caller};
-use super::control::abandon;
-use super::{STACK_SIZE, Stack, layer};
+use super::calls::{InterceptedSyscall, SyscallOrigin};
+use super::control::abandon_run;
+use super::{EMULATION_STACK_BYTES, EmulationStack, emulation_layer};
 use crate::base::sys::{IS_EMULATED, exit_group, sys};
 use core::arch::{asm, global_asm};
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
 use libc::{c_int, siginfo_t, ucontext_t};
 
 /// The general registers, in the order of a signal's context.
-pub type Context = [i64; 23];
+pub type GeneralRegisters = [i64; 23];
 
-/// The signals that the kernel sends for an instruction.
-const SYNCHRONOUS: [i32; 6] = [
+/// The signals that the kernel sends synchronously, when an instruction faults or traps.
+const SYNCHRONOUS_SIGNALS: [i32; 6] = [
     libc::SIGSYS,
     libc::SIGSEGV,
     libc::SIGBUS,
@@ -26,9 +26,9 @@ const SYNCHRONOUS: [i32; 6] = [
 const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
 const SYS_USER_DISPATCH: i32 = 2;
 const SA_RESTORER: u64 = 0x0400_0000;
-const PARENT_ENDED: i32 = 63;
+const PARENT_DEATH_SIGNAL: i32 = 63;
 
-static PARENT: AtomicI32 = AtomicI32::new(0);
+static PARENT_PID: AtomicI32 = AtomicI32::new(0);
 
 global_asm!(
     ".pushsection .text.dh_resume,\"ax\",@progbits",
@@ -59,28 +59,28 @@ global_asm!(
 
 unsafe extern "C" {
     /// Loads these registers, and so resumes the program after a system call.
-    pub fn dh_resume(context: *const Context) -> !;
+    pub fn dh_resume(context: *const GeneralRegisters) -> !;
     pub fn dh_handler_returns();
     pub fn dh_signal_return();
 }
 
 /// Arranges for all system calls and faults to reach the emulation layer from the next run on. Returns whether the kernel supports that.
-pub fn start(stack: &mut Stack, parent: i32) -> bool {
+pub fn enable_syscall_dispatch(stack: &mut EmulationStack, parent: i32) -> bool {
     const ARCH_SHSTK_STATUS: i32 = 0x5005;
     let stack = libc::stack_t {
         ss_sp: stack.0.as_mut_ptr().cast(),
         ss_flags: 0,
-        ss_size: STACK_SIZE,
+        ss_size: EMULATION_STACK_BYTES,
     };
     let flags = (libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER) as u64 | SA_RESTORER;
     let restorer = dh_signal_return as *const () as u64;
-    let action = [signalled as *const () as u64, flags, restorer, 0];
+    let action = [on_synchronous_signal as *const () as u64, flags, restorer, 0];
     let (ignored, mut shadow_stack, unblocked) = ([libc::SIG_IGN as u64, 0, 0, 0], 0u64, 0u64);
     // SAFETY: structures of this frame, and a selector that lives as long as the process.
     unsafe {
         sys!(libc::SYS_arch_prctl, ARCH_SHSTK_STATUS, &raw mut shadow_stack);
         sys!(libc::SYS_sigaltstack, &raw const stack, 0usize);
-        for signal in SYNCHRONOUS {
+        for signal in SYNCHRONOUS_SIGNALS {
             sys!(libc::SYS_rt_sigaction, signal, &raw const action, 0usize, 8usize);
         }
         sys!(
@@ -97,16 +97,22 @@ pub fn start(stack: &mut Stack, parent: i32) -> bool {
             0usize,
             8usize
         );
-        PARENT.store(parent, Relaxed);
+        PARENT_PID.store(parent, Relaxed);
         let action = [
-            parent_ended as *const () as u64,
+            exit_if_parent_died as *const () as u64,
             flags | libc::SA_RESTART as u64,
             restorer,
             0,
         ];
-        sys!(libc::SYS_rt_sigaction, PARENT_ENDED, &raw const action, 0usize, 8usize);
-        sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, PARENT_ENDED);
-        parent_ended();
+        sys!(
+            libc::SYS_rt_sigaction,
+            PARENT_DEATH_SIGNAL,
+            &raw const action,
+            0usize,
+            8usize
+        );
+        sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, PARENT_DEATH_SIGNAL);
+        exit_if_parent_died();
         let selector = IS_EMULATED.as_ptr();
         shadow_stack == 0
             && sys!(
@@ -121,10 +127,10 @@ pub fn start(stack: &mut Stack, parent: i32) -> bool {
 }
 
 /// Ends the worker if its parent is gone. The signal also comes when only one of the parent's threads has ended.
-extern "C" fn parent_ended() {
+extern "C" fn exit_if_parent_died() {
     let was_emulated = IS_EMULATED.swap(false, Relaxed);
     // SAFETY: no arguments.
-    if unsafe { sys!(libc::SYS_getppid) } as i32 != PARENT.load(Relaxed) {
+    if unsafe { sys!(libc::SYS_getppid) } as i32 != PARENT_PID.load(Relaxed) {
         exit_group(1);
     }
     IS_EMULATED.store(was_emulated, Relaxed);
@@ -134,12 +140,12 @@ extern "C" fn parent_ended() {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> isize {
     extern "C" fn emulate(number: usize, arguments: &[usize; 6], stack_pointer: u64) -> isize {
-        let (arguments, caller) = (*arguments, Caller::Runtime);
+        let (arguments, caller) = (*arguments, SyscallOrigin::Runtime);
         // SAFETY: the layer was just entered.
         unsafe {
-            layer().emulate(
+            emulation_layer().emulate_syscall(
                 number as i64,
-                Call {
+                InterceptedSyscall {
                     arguments,
                     caller,
                     stack_pointer,
@@ -153,7 +159,7 @@ unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> 
     unsafe {
         asm!(
             "mov r12, rsp", "mov rsp, {top}", "mov rdx, r12", "call {emulate}", "mov rsp, r12",
-            top = in(reg) layer().call_stack.top(), emulate = sym emulate,
+            top = in(reg) emulation_layer().call_stack.top_address(), emulate = sym emulate,
             in("rdi") number, in("rsi") arguments, lateout("rax") result, out("r12") _, clobber_abi("C"),
         );
     }
@@ -162,26 +168,26 @@ unsafe extern "C" fn dh_emulated_call(number: usize, arguments: &[usize; 6]) -> 
 }
 
 /// The arguments that the kernel passes to a signal handler.
-pub struct Trap<'a> {
+pub struct SignalHandlerArgs<'a> {
     pub info: &'a mut siginfo_t,
     pub context: &'a mut ucontext_t,
 }
 
-extern "C" fn signalled(signal: c_int, info: &mut siginfo_t, context: &mut ucontext_t) {
+extern "C" fn on_synchronous_signal(signal: c_int, info: &mut siginfo_t, context: &mut ucontext_t) {
     // SAFETY: every signal has room for an address. The caller of the layer does not go on.
     unsafe {
-        if signal == libc::SIGSEGV && super::HIDDEN_ARGUMENTS.contains(&(info.si_addr() as u64)) {
-            layer().suspect_arguments();
+        if signal == libc::SIGSEGV && super::HIDDEN_ARGV_TRAP_ADDRESSES.contains(&(info.si_addr() as u64)) {
+            emulation_layer().abandon_run_if_argv_hidden();
         }
     }
     // A fault inside the layer comes from a bad pointer in a call, which only the kernel can refuse properly.
     if !IS_EMULATED.swap(false, Relaxed) {
-        abandon();
+        abandon_run();
     }
     // SAFETY: the layer was just entered.
-    let layer = unsafe { layer() };
+    let layer = unsafe { emulation_layer() };
     if signal != libc::SIGSYS || info.si_code != SYS_USER_DISPATCH {
-        layer.deliver_fault(signal, Trap { info, context });
+        layer.deliver_fault(signal, SignalHandlerArgs { info, context });
     }
     let register = |register: i32| context.uc_mcontext.gregs[register as usize];
     let registers = [
@@ -193,16 +199,19 @@ extern "C" fn signalled(signal: c_int, info: &mut siginfo_t, context: &mut ucont
         libc::REG_R9,
     ];
     let (number, arguments) = (register(libc::REG_RAX), registers.map(|name| register(name) as usize));
-    if !layer.space.is_restored(&layer.shortcuts.pages()) {
-        layer.shortcuts.add(number, register(libc::REG_RIP) as u64);
+    if !layer
+        .address_space
+        .may_restore_range(&layer.shortcuts.patchable_pages())
+    {
+        layer.shortcuts.patch_syscall(number, register(libc::REG_RIP) as u64);
     }
     let stack_pointer = register(libc::REG_RSP) as u64;
-    let caller = Caller::Signal(Trap { info, context });
+    let caller = SyscallOrigin::Signal(SignalHandlerArgs { info, context });
     // SAFETY: the program's own call.
     let result = unsafe {
-        layer.emulate(
+        layer.emulate_syscall(
             number,
-            Call {
+            InterceptedSyscall {
                 arguments,
                 caller,
                 stack_pointer,

@@ -1,8 +1,8 @@
 //! The threads of a run in place. They share one kernel thread, and the scheduler switches between them directly.
 
-use super::control::{Event, abandon, leave};
-use super::entry::{Context, Trap, dh_resume};
-use super::{Layer, layer};
+use super::control::{RunExitReason, abandon_run, exit_to_driver};
+use super::entry::{GeneralRegisters, SignalHandlerArgs, dh_resume};
+use super::{EmulationLayer, emulation_layer};
 use crate::base::sys::{IS_EMULATED, sys};
 use crate::thread::registers::{self, Registers, dh_exchange, dh_go_on};
 use arrayvec::ArrayVec;
@@ -10,7 +10,7 @@ use core::sync::atomic::Ordering::Relaxed;
 
 const MAX_FIBERS: usize = 1 << 17;
 /// The flags with which the C library creates a thread.
-const THREAD: u64 = (libc::CLONE_VM
+const PTHREAD_CLONE_FLAGS: u64 = (libc::CLONE_VM
     | libc::CLONE_FS
     | libc::CLONE_FILES
     | libc::CLONE_SIGHAND
@@ -22,51 +22,51 @@ const THREAD: u64 = (libc::CLONE_VM
 
 /// The index of a fiber's slot. It may be reused once the fiber has ended.
 pub type FiberId = u32;
-const MAIN: FiberId = 0;
-const NONE: FiberId = u32::MAX;
+const MAIN_FIBER: FiberId = 0;
+const NO_FIBER: FiberId = u32::MAX;
 
 /// An emulated thread, with the state that the kernel would keep for a real one.
 #[derive(Clone, Copy)]
 pub(super) struct Fiber {
     pub registers: Registers,
-    pub id: i32,
-    pub mask: u64,
+    pub tid: i32,
+    pub signal_mask: u64,
     /// The signals that the thread has sent to itself while they were blocked.
-    pub pending: u64,
+    pub pending_signals: u64,
     pub signal_stack: libc::stack_t,
     pub name: [u8; 16],
     /// The address of the thread ID word that is cleared when the thread ends.
-    pub id_word: *mut i32,
+    pub clear_tid_address: *mut i32,
 }
 
-struct Slot {
+struct FiberSlot {
     fiber: Fiber,
     /// The registers with which the new thread returns from `clone`, and the stack frame that loads them.
-    first: (Context, [u64; 8]),
-    vectors: [u8; 3200],
+    initial_context: (GeneralRegisters, [u64; 8]),
+    vector_save_area: [u8; 3200],
 }
 
 #[repr(C)]
-pub(super) struct Fibers {
+pub(super) struct FiberTable {
     running: FiberId,
     /// The fiber that the next `clone` starts.
-    expected: FiberId,
+    next_to_clone: FiberId,
     /// The fiber that goes on when the running one has ended.
     successor: FiberId,
-    /// The number of fibers that this run has created. The field `used` is the number of slots that it has used.
+    /// The number of fibers that this run has created. The next field counts the slots that the run has used.
     created: i32,
     used: u32,
     free: ArrayVec<FiberId, MAX_FIBERS>,
-    slots: [Slot; MAX_FIBERS],
+    slots: [FiberSlot; MAX_FIBERS],
 }
 
 /// The arguments of `clone` or `clone3` that describe a new thread.
-pub(super) struct NewThread {
+pub(super) struct CloneArguments {
     pub flags: u64,
     pub stack_top: u64,
     pub thread_pointer: u64,
-    pub parent_word: *mut i32,
-    pub id_word: *mut i32,
+    pub parent_tid_address: *mut i32,
+    pub clear_tid_address: *mut i32,
 }
 
 pub(super) const NO_SIGNAL_STACK: libc::stack_t = libc::stack_t {
@@ -75,11 +75,15 @@ pub(super) const NO_SIGNAL_STACK: libc::stack_t = libc::stack_t {
     ss_size: 0,
 };
 
-impl Fibers {
+impl FiberTable {
     /// Makes the calling thread the main fiber.
-    pub fn start(&mut self, id: i32, id_word: *mut i32) {
-        let Slot { fiber, vectors, .. } = &mut self.slots[0];
-        (fiber.id, fiber.id_word) = (id, id_word);
+    pub fn init_main_fiber(&mut self, id: i32, id_word: *mut i32) {
+        let FiberSlot {
+            fiber,
+            vector_save_area: vectors,
+            ..
+        } = &mut self.slots[0];
+        (fiber.tid, fiber.clear_tid_address) = (id, id_word);
         fiber.registers.thread_pointer = registers::thread_pointer();
         // SAFETY: the fiber's own room, and buffers of the sizes that the kernel fills.
         unsafe {
@@ -88,7 +92,7 @@ impl Fibers {
                 libc::SYS_rt_sigprocmask,
                 libc::SIG_BLOCK,
                 0usize,
-                &raw mut fiber.mask,
+                &raw mut fiber.signal_mask,
                 8usize
             );
             sys!(libc::SYS_sigaltstack, 0usize, &raw mut fiber.signal_stack);
@@ -97,54 +101,58 @@ impl Fibers {
     }
 
     /// Discards all fibers, and makes `main` the only one.
-    pub fn reset(&mut self, main: Fiber) {
-        (self.running, self.expected, self.successor) = (MAIN, NONE, NONE);
+    pub fn reset_to_main_fiber(&mut self, main: Fiber) {
+        (self.running, self.next_to_clone, self.successor) = (MAIN_FIBER, NO_FIBER, NO_FIBER);
         (self.created, self.used) = (0, 1);
         self.free.clear();
         *self.main() = main;
     }
 
-    fn get(&mut self, id: FiberId) -> &mut Fiber {
+    fn fiber_mut(&mut self, id: FiberId) -> &mut Fiber {
         &mut self.slots[id as usize].fiber
     }
 
     pub fn main(&mut self) -> &mut Fiber {
-        self.get(MAIN)
+        self.fiber_mut(MAIN_FIBER)
     }
 
-    pub fn running(&mut self) -> &mut Fiber {
-        self.get(self.running)
+    pub fn running_fiber(&mut self) -> &mut Fiber {
+        self.fiber_mut(self.running)
     }
 
     /// Whether this run has created a thread.
-    pub fn has_created(&self) -> bool {
+    pub fn has_created_thread(&self) -> bool {
         self.created > 0
     }
 
     /// Whether a live emulated thread has this thread ID.
-    pub fn exists(&self, id: i32) -> bool {
-        id > 0 && self.slots[..self.used as usize].iter().any(|slot| slot.fiber.id == id)
+    pub fn has_live_thread(&self, id: i32) -> bool {
+        id > 0 && self.slots[..self.used as usize].iter().any(|slot| slot.fiber.tid == id)
     }
 
     /// Emulates `clone`. Abandons the run for a thread that the scheduler does not expect, since that would have to run by itself.
     ///
     /// # Safety
     /// The arguments must be valid for the system call.
-    pub unsafe fn create(&mut self, new: &NewThread, trap: &Trap<'_>) -> isize {
-        let child = core::mem::replace(&mut self.expected, NONE);
-        if child == NONE || new.flags != THREAD {
-            abandon();
+    pub unsafe fn emulate_clone(&mut self, new: &CloneArguments, trap: &SignalHandlerArgs<'_>) -> isize {
+        let child = core::mem::replace(&mut self.next_to_clone, NO_FIBER);
+        if child == NO_FIBER || new.flags != PTHREAD_CLONE_FLAGS {
+            abandon_run();
         }
         // The ids look like the kernel's, since programs print them. No call takes them to the kernel.
         self.created += 1;
-        let (parent, id) = (*self.running(), self.main().id + self.created);
-        let Slot { fiber, first, vectors } = &mut self.slots[child as usize];
+        let (parent, id) = (*self.running_fiber(), self.main().tid + self.created);
+        let FiberSlot {
+            fiber,
+            initial_context: first,
+            vector_save_area: vectors,
+        } = &mut self.slots[child as usize];
         *fiber = Fiber {
             registers: Registers::new(),
-            id,
-            pending: 0,
+            tid: id,
+            pending_signals: 0,
             signal_stack: NO_SIGNAL_STACK,
-            id_word: new.id_word,
+            clear_tid_address: new.clear_tid_address,
             ..parent
         };
         fiber.registers.thread_pointer = new.thread_pointer;
@@ -158,70 +166,70 @@ impl Fibers {
             fiber.registers.take_room(vectors.as_mut_ptr(), vectors.len());
             let (function, argument) = (dh_resume as *const () as usize, (&raw mut first.0).cast());
             fiber.registers.begin_with(&mut first.1, function, argument, modes);
-            *new.parent_word = id;
+            *new.parent_tid_address = id;
         }
         id as isize
     }
 }
 
-impl Layer {
-    /// Emulates `exit`.
-    pub(super) fn end_thread(&mut self, status: i32) -> ! {
+impl EmulationLayer {
+    /// Emulates the `exit` system call, which ends the running fiber.
+    pub(super) fn emulate_thread_exit(&mut self, status: i32) -> ! {
         let fibers = &mut self.fibers;
-        let next = core::mem::replace(&mut fibers.successor, NONE);
-        if next == NONE {
-            if fibers.has_created() {
-                abandon();
+        let next = core::mem::replace(&mut fibers.successor, NO_FIBER);
+        if next == NO_FIBER {
+            if fibers.has_created_thread() {
+                abandon_run();
             }
-            leave(Event::Ended((status & 255) << 8));
+            exit_to_driver(RunExitReason::Ended((status & 255) << 8));
         }
         let ended = core::mem::replace(&mut fibers.running, next);
         // SAFETY: the word that the thread has named.
-        if let Some(word) = unsafe { fibers.get(ended).id_word.as_mut() } {
+        if let Some(word) = unsafe { fibers.fiber_mut(ended).clear_tid_address.as_mut() } {
             *word = 0;
         }
-        if ended != MAIN {
-            fibers.get(ended).id = 0;
+        if ended != MAIN_FIBER {
+            fibers.fiber_mut(ended).tid = 0;
             fibers.free.push(ended);
         }
         IS_EMULATED.store(true, Relaxed);
         // SAFETY: the registers of a fiber that does not run.
-        unsafe { dh_go_on(&raw mut fibers.running().registers) }
+        unsafe { dh_go_on(&raw mut fibers.running_fiber().registers) }
     }
 }
 
 /// Calls `create`, which may create one thread. Returns its result and the fiber of that thread.
 pub fn creating<T>(create: impl FnOnce() -> T) -> (T, FiberId) {
     if !super::is_on() {
-        return (create(), NONE);
+        return (create(), NO_FIBER);
     }
     // SAFETY: a run is going on, and the layer is not entered.
-    let fibers = unsafe { &mut layer().fibers };
+    let fibers = unsafe { &mut emulation_layer().fibers };
     let id = fibers.free.pop().unwrap_or_else(|| {
         fibers.used += 1;
         fibers.used - 1
     });
     if id as usize == MAX_FIBERS {
-        abandon();
+        abandon_run();
     }
-    fibers.get(id).id = 0;
-    let outer = core::mem::replace(&mut fibers.expected, id);
+    fibers.fiber_mut(id).tid = 0;
+    let outer = core::mem::replace(&mut fibers.next_to_clone, id);
     let result = create();
     // SAFETY: as above.
-    unsafe { layer().fibers.expected = outer };
+    unsafe { emulation_layer().fibers.next_to_clone = outer };
     (result, id)
 }
 
-/// Runs another fiber until one switches back. If `is_in_statement` is set, the vector registers are preserved too.
+/// Switches to the fiber `to`, and returns when a fiber switches back. If `is_in_statement` is set, the vector registers are preserved too.
 #[inline]
 pub fn switch(to: FiberId, is_in_statement: bool) {
     // SAFETY: a run is going on, and the registers of all other fibers are saved.
     unsafe {
-        let fibers = &mut layer().fibers;
+        let fibers = &mut emulation_layer().fibers;
         let from = core::mem::replace(&mut fibers.running, to);
         dh_exchange(
-            &raw mut fibers.get(from).registers,
-            &raw mut fibers.get(to).registers,
+            &raw mut fibers.fiber_mut(from).registers,
+            &raw mut fibers.fiber_mut(to).registers,
             is_in_statement.into(),
         );
     }
@@ -230,5 +238,5 @@ pub fn switch(to: FiberId, is_in_statement: bool) {
 /// Names the fiber that continues once the running fiber, which is about to end, has exited.
 pub fn hand_over(to: FiberId) {
     // SAFETY: a run is going on, and the layer is not entered.
-    unsafe { layer().fibers.successor = to };
+    unsafe { emulation_layer().fibers.successor = to };
 }

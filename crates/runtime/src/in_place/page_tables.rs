@@ -1,13 +1,13 @@
 //! Queries the kernel about the worker's pages: which have private memory, and how many page faults there were.
 
-use super::control::{PAGE, abandon};
+use super::control::{PAGE_BYTES, abandon_run};
 use crate::base::sys::sys;
 use core::ops::Range;
 
 /// `struct pm_scan_arg` of the `PAGEMAP_SCAN` request (Linux 6.7).
 #[repr(C)]
 #[derive(Default)]
-struct Scan {
+struct PagemapScanArgs {
     size: u64,
     flags: u64,
     start: u64,
@@ -23,25 +23,26 @@ struct Scan {
 }
 
 /// Calls `each` with the ranges of pages that have private memory. Returns whether the kernel supports that.
-fn scan(pagemap: i32, mut range: Range<u64>, mut each: impl FnMut(Range<u64>)) -> bool {
-    const REQUEST: usize = 3 << 30 | size_of::<Scan>() << 16 | 0x66 << 8 | 16;
-    const FILE_OR_ZERO: u64 = 4 | 32;
+fn scan_private_pages(pagemap: i32, mut range: Range<u64>, mut each: impl FnMut(Range<u64>)) -> bool {
+    const PAGEMAP_SCAN_IOCTL: usize = 3 << 30 | size_of::<PagemapScanArgs>() << 16 | 0x66 << 8 | 16;
+    const PAGE_IS_FILE_OR_ZERO: u64 = 4 | 32;
     const PRESENT_OR_SWAPPED: u64 = 8 | 16;
     let mut regions = [[0u64; 3]; 64];
     while !range.is_empty() {
-        let mut scan = Scan {
-            size: size_of::<Scan>() as u64,
+        let mut scan = PagemapScanArgs {
+            size: size_of::<PagemapScanArgs>() as u64,
             start: range.start,
             end: range.end,
             regions: regions.as_mut_ptr() as u64,
             capacity: regions.len() as u64,
-            inverted: FILE_OR_ZERO,
-            required: FILE_OR_ZERO,
+            inverted: PAGE_IS_FILE_OR_ZERO,
+            required: PAGE_IS_FILE_OR_ZERO,
             any_of: PRESENT_OR_SWAPPED,
-            ..Scan::default()
+            ..PagemapScanArgs::default()
         };
         // SAFETY: a structure that states its size and that of its buffer.
-        let Ok(count) = usize::try_from(unsafe { sys!(libc::SYS_ioctl, pagemap, REQUEST, &raw mut scan) }) else {
+        let Ok(count) = usize::try_from(unsafe { sys!(libc::SYS_ioctl, pagemap, PAGEMAP_SCAN_IOCTL, &raw mut scan) })
+        else {
             return false;
         };
         regions[..count].iter().for_each(|[start, end, _]| each(*start..*end));
@@ -55,7 +56,7 @@ fn scan(pagemap: i32, mut range: Range<u64>, mut each: impl FnMut(Range<u64>)) -
 }
 
 /// The number of page faults of the worker so far.
-pub fn faults() -> i64 {
+pub fn page_fault_count() -> i64 {
     // SAFETY: the kernel fills a structure for which zeroes are valid.
     unsafe {
         let mut usage: libc::rusage = core::mem::zeroed();
@@ -66,10 +67,10 @@ pub fn faults() -> i64 {
 
 /// The descriptor of `/proc/self/pagemap`.
 #[derive(Clone, Copy)]
-pub struct PageTables(pub i32);
+pub struct PagemapFile(pub i32);
 
-impl PageTables {
-    pub fn open() -> PageTables {
+impl PagemapFile {
+    pub fn open() -> PagemapFile {
         // SAFETY: a terminated path.
         let file = unsafe {
             sys!(
@@ -78,29 +79,30 @@ impl PageTables {
                 libc::O_RDONLY | libc::O_CLOEXEC
             )
         };
-        PageTables(super::descriptors::move_aside(file as i32))
+        PagemapFile(super::descriptors::move_to_high_fd(file as i32))
     }
 
-    /// Tests that page table scans work: whether they report private memory for the page of this address, which has been written.
-    pub fn show(self, address: u64) -> bool {
-        let (page, mut is_found) = (address & !(PAGE - 1), false);
-        scan(self.0, page..page + PAGE, |_| is_found = true) && is_found
+    /// Tests that page table scans work. Returns whether a scan reports private memory for the page at `address`, which must have been
+    /// written.
+    pub fn can_detect_written_page(self, address: u64) -> bool {
+        let (page, mut is_found) = (address & !(PAGE_BYTES - 1), false);
+        scan_private_pages(self.0, page..page + PAGE_BYTES, |_| is_found = true) && is_found
     }
 
     /// Calls `each` with the ranges of pages that have private memory.
-    pub fn each_private(self, range: Range<u64>, each: impl FnMut(Range<u64>)) {
-        if !scan(self.0, range, each) {
-            abandon();
+    pub fn for_each_private_range(self, range: Range<u64>, each: impl FnMut(Range<u64>)) {
+        if !scan_private_pages(self.0, range, each) {
+            abandon_run();
         }
     }
 
     /// Calls `each` with the address of every page in a private range that is not shared with the fork server.
-    pub fn each_exclusive(self, range: Range<u64>, mut each: impl FnMut(u64)) {
-        const CHUNK: usize = 256;
+    pub fn for_each_unshared_page(self, range: Range<u64>, mut each: impl FnMut(u64)) {
+        const ENTRIES_PER_READ: usize = 256;
         const EXCLUSIVE_OR_SWAPPED: u64 = 1 << 56 | 1 << 62;
-        for start in range.clone().step_by(CHUNK * PAGE as usize) {
-            let count = CHUNK.min(((range.end - start) / PAGE) as usize);
-            let mut entries = [EXCLUSIVE_OR_SWAPPED; CHUNK];
+        for start in range.clone().step_by(ENTRIES_PER_READ * PAGE_BYTES as usize) {
+            let count = ENTRIES_PER_READ.min(((range.end - start) / PAGE_BYTES) as usize);
+            let mut entries = [EXCLUSIVE_OR_SWAPPED; ENTRIES_PER_READ];
             // SAFETY: a buffer of that size.
             unsafe {
                 sys!(
@@ -108,10 +110,10 @@ impl PageTables {
                     self.0,
                     entries.as_mut_ptr(),
                     count * 8,
-                    start / PAGE * 8
+                    start / PAGE_BYTES * 8
                 )
             };
-            let pages = (start..range.end).step_by(PAGE as usize).zip(entries);
+            let pages = (start..range.end).step_by(PAGE_BYTES as usize).zip(entries);
             pages
                 .filter(|(_, entry)| entry & EXCLUSIVE_OR_SWAPPED != 0)
                 .for_each(|(address, _)| each(address));

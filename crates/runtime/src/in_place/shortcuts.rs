@@ -5,19 +5,19 @@
 //! replaced by a jump to a stub in the unused rest of the library's last page of code. The `syscall` itself stays, for code that jumps to
 //! it.
 
-use super::calls::{Call, Caller};
-use super::control::{OWN, PAGE};
-use super::{Layer, STACK_SIZE, layer};
+use super::calls::{InterceptedSyscall, SyscallOrigin};
+use super::control::{EMULATION_MEMORY_RANGE, PAGE_BYTES};
+use super::{EMULATION_STACK_BYTES, EmulationLayer, emulation_layer};
 use crate::base::sys::{IS_EMULATED, sys};
 use core::arch::global_asm;
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 
-const MOVE: u8 = 0xb8;
-const JUMP: u8 = 0xe9;
+const MOV_EAX_OPCODE: u8 = 0xb8;
+const JMP_OPCODE: u8 = 0xe9;
 /// The lengths in bytes of a patch site (the `mov eax` and the `syscall`), and of a stub.
-const SITE: u64 = 7;
-const STUB: u64 = 26;
+const PATCH_SITE_BYTES: u64 = 7;
+const STUB_BYTES: u64 = 26;
 
 global_asm!(
     ".pushsection .text.dh_shortcut,\"ax\",@progbits",
@@ -39,22 +39,22 @@ global_asm!(
     "pop rdi; pop rsi; pop rdx; pop r10; pop r8; pop r9; pop rcx; pop rsp",
     "jmp rcx",
     ".popsection",
-    top = const OWN.start + (core::mem::offset_of!(Layer, call_stack) + STACK_SIZE) as u64,
-    emulate = sym emulate,
+    top = const EMULATION_MEMORY_RANGE.start + (core::mem::offset_of!(EmulationLayer, call_stack) + EMULATION_STACK_BYTES) as u64,
+    emulate = sym emulate_patched_syscall,
 );
 
 unsafe extern "C" {
     fn dh_shortcut();
 }
 
-extern "C" fn emulate(number: i64, arguments: &[usize; 6], stack_pointer: u64) -> isize {
+extern "C" fn emulate_patched_syscall(number: i64, arguments: &[usize; 6], stack_pointer: u64) -> isize {
     IS_EMULATED.store(false, Relaxed);
-    let (arguments, caller) = (*arguments, Caller::Shortcut);
+    let (arguments, caller) = (*arguments, SyscallOrigin::Shortcut);
     // SAFETY: the layer was just entered, with the program's own call.
     let result = unsafe {
-        layer().emulate(
+        emulation_layer().emulate_syscall(
             number,
-            Call {
+            InterceptedSyscall {
                 arguments,
                 caller,
                 stack_pointer,
@@ -66,38 +66,41 @@ extern "C" fn emulate(number: i64, arguments: &[usize; 6], stack_pointer: u64) -
 }
 
 /// The address range of the C library's code, in which system calls are patched. The range grows with each stub that is appended.
-pub struct Shortcuts(Range<u64>);
+pub struct SyscallPatcher(Range<u64>);
 
-impl Shortcuts {
-    pub fn new() -> Shortcuts {
+impl SyscallPatcher {
+    pub fn new() -> SyscallPatcher {
         let library = crate::base::images::loaded()
             .into_iter()
             .find(|image| image.name.ends_with("/libc.so.6"));
-        Shortcuts(library.and_then(|mut image| image.code.pop()).unwrap_or_default())
+        SyscallPatcher(library.and_then(|mut image| image.code.pop()).unwrap_or_default())
     }
 
     /// The pages of the C library that patching may change.
-    pub fn pages(&self) -> Range<u64> {
-        self.0.start / PAGE * PAGE..self.0.end.next_multiple_of(PAGE)
+    pub fn patchable_pages(&self) -> Range<u64> {
+        self.0.start / PAGE_BYTES * PAGE_BYTES..self.0.end.next_multiple_of(PAGE_BYTES)
     }
 
     /// Patches a system call to jump directly to the emulation layer, if possible. `next` is the address after its `syscall` instruction.
-    pub fn add(&mut self, number: i64, next: u64) {
+    pub fn patch_syscall(&mut self, number: i64, next: u64) {
         let needs_context = [
             libc::SYS_clone,
             libc::SYS_clone3,
             libc::SYS_rt_sigreturn,
             libc::SYS_tgkill,
         ];
-        let (site, stub) = (next - SITE, self.0.end);
-        if !self.0.contains(&(site - 1)) || stub + STUB > self.pages().end || needs_context.contains(&number) {
+        let (site, stub) = (next - PATCH_SITE_BYTES, self.0.end);
+        if !self.0.contains(&(site - 1))
+            || stub + STUB_BYTES > self.patchable_pages().end
+            || needs_context.contains(&number)
+        {
             return;
         }
         // SAFETY: bytes of the library's code.
-        let [before, found @ .., _, _] = unsafe { *((site - 1) as *const [u8; 1 + SITE as usize]) };
+        let [before, found @ .., _, _] = unsafe { *((site - 1) as *const [u8; 1 + PATCH_SITE_BYTES as usize]) };
         let [a, b, c, d] = (number as u32).to_le_bytes();
         // With this prefix, the move would be one to r8.
-        if found != [MOVE, a, b, c, d] || before & 0xf1 == 0x41 {
+        if found != [MOV_EAX_OPCODE, a, b, c, d] || before & 0xf1 == 0x41 {
             return;
         }
         let distance = |from: u64, to: u64| (to.wrapping_sub(from) as u32).to_le_bytes();
@@ -110,19 +113,19 @@ impl Shortcuts {
             &[0xff, 0x25, 0, 0, 0, 0],
             &target,
         ];
-        let mut code = [0u8; STUB as usize];
+        let mut code = [0u8; STUB_BYTES as usize];
         code.iter_mut()
             .zip(parts.into_iter().flatten())
             .for_each(|(to, byte)| *to = *byte);
         let [a, b, c, d] = distance(site + 5, stub);
-        self.0.end += STUB;
+        self.0.end += STUB_BYTES;
         // SAFETY: unused bytes, and then an instruction that no thread is in.
         unsafe {
-            let (pages, protection) = (self.pages(), libc::PROT_READ | libc::PROT_EXEC);
+            let (pages, protection) = (self.patchable_pages(), libc::PROT_READ | libc::PROT_EXEC);
             let (start, length) = (pages.start, pages.end - pages.start);
             if sys!(libc::SYS_mprotect, start, length, protection | libc::PROT_WRITE) == 0 {
-                (stub as *mut [u8; STUB as usize]).write(code);
-                (site as *mut [u8; 5]).write([JUMP, a, b, c, d]);
+                (stub as *mut [u8; STUB_BYTES as usize]).write(code);
+                (site as *mut [u8; 5]).write([JMP_OPCODE, a, b, c, d]);
                 sys!(libc::SYS_mprotect, start, length, protection);
             }
         }

@@ -9,27 +9,27 @@ use core::ffi::c_void;
 use deadheat_wire::usage::FileUse;
 use libc::{AT_FDCWD, c_char, c_int, size_t};
 
-type Path = *const c_char;
-type Pointer = *mut c_void;
+type CPathPointer = *const c_char;
+type VoidPointer = *mut c_void;
 
 macro_rules! using {
     ($(fn $name:ident($path:ident $(, $p:ident: $ty:ty)*) -> $r:ty => $use:ident;)*) => { interpose! { $(
-        fn $name(t; $path: Path $(, $p: $ty)*) -> $r {
+        fn $name(t; $path: CPathPointer $(, $p: $ty)*) -> $r {
             usage::file(FileUse::$use, AT_FDCWD, $path);
             if clocks::looks_for_unordered() {
                 let look = if FileUse::$use == FileUse::Contents { Look::Status } else { Look::Existence };
                 path_edges::Path::new(AT_FDCWD, $path).look_up(t, look);
             }
-            real!($name: fn(Path $(, $ty)*) -> $r)($path $(, $p)*)
+            real!($name: fn(CPathPointer $(, $ty)*) -> $r)($path $(, $p)*)
         } recorded { usage::file(FileUse::$use, AT_FDCWD, $path) }
     )* } };
 }
 
 using! {
     fn chdir(path) -> c_int => Existence;
-    fn opendir(path) -> Pointer => Contents;
-    fn realpath(path, resolved: Pointer) -> Pointer => Existence;
-    fn __realpath_chk(path, resolved: Pointer, size: size_t) -> Pointer => Existence;
-    fn scandir(path, entries: Pointer, filter: Pointer, compare: Pointer) -> c_int => Contents;
-    fn scandir64(path, entries: Pointer, filter: Pointer, compare: Pointer) -> c_int => Contents;
+    fn opendir(path) -> VoidPointer => Contents;
+    fn realpath(path, resolved: VoidPointer) -> VoidPointer => Existence;
+    fn __realpath_chk(path, resolved: VoidPointer, size: size_t) -> VoidPointer => Existence;
+    fn scandir(path, entries: VoidPointer, filter: VoidPointer, compare: VoidPointer) -> c_int => Contents;
+    fn scandir64(path, entries: VoidPointer, filter: VoidPointer, compare: VoidPointer) -> c_int => Contents;
 }

@@ -19,9 +19,9 @@ pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
     unsafe {
         let name = c_string(name);
         if table::me_unsettled().is_some() {
-            usage::variable(name);
+            usage::record_env_variable_read(name);
         }
-        if super::library_calls::is_on()
+        if super::library_calls::are_calls_scheduling_points()
             && let Some(t) = crate::sched::running::me()
         {
             t.frame.set(crate::base::frames::frame!());

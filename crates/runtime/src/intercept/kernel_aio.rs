@@ -19,20 +19,20 @@ use libc::timespec;
 /// The size of a `struct io_event`.
 const EVENT_BYTES: usize = 32;
 /// The real time for which a submitted request is awaited, so that runs do not depend on the speed of the disk.
-const COMPLETION_NANOSECONDS: u64 = 20_000_000;
+const COMPLETION_WAIT_NANOSECONDS: u64 = 20_000_000;
 
-/// Each context with the number of its requests whose events are not delivered yet.
-static PENDING: Held<BTreeMap<usize, usize>> = Held::new(BTreeMap::new());
+/// For each AIO context, the number of its requests whose events are not delivered yet.
+static PENDING_REQUEST_COUNTS: Held<BTreeMap<usize, usize>> = Held::new(BTreeMap::new());
 
 /// Adds `change` to the number of this context's requests whose events are not delivered yet, and returns the new number.
-fn pending(context: usize, change: isize) -> usize {
-    let mut all = PENDING.borrow_mut();
+fn adjust_pending_count(context: usize, change: isize) -> usize {
+    let mut all = PENDING_REQUEST_COUNTS.borrow_mut();
     let count = all.entry(context).or_default();
     *count = count.saturating_add_signed(change);
     *count
 }
 
-fn key(context: usize) -> u64 {
+fn sync_key_of_context(context: usize) -> u64 {
     OTHERS | 3 << 57 | context as u64
 }
 
@@ -42,11 +42,11 @@ fn key(context: usize) -> u64 {
 /// As that system call.
 pub unsafe fn submit(t: &Thread, context: usize, count: usize, requests: usize) -> isize {
     point(Operation::External);
-    tells_by(t, key(context));
+    tells_by(t, sync_key_of_context(context));
     // SAFETY: the caller's arguments.
     let submitted = unsafe { sys!(libc::SYS_io_submit, context, count, requests) };
     if submitted > 0 {
-        pending(context, submitted);
+        adjust_pending_count(context, submitted);
         let is_waiting = |thread: &Thread| matches!(thread.wait.get(), Wait::Futex(at, _) if at == context as u64);
         while let Some(waiter) = first_waiting(is_waiting) {
             wake(waiter);
@@ -56,7 +56,7 @@ pub unsafe fn submit(t: &Thread, context: usize, count: usize, requests: usize) 
     c_result(submitted)
 }
 
-/// `io_getevents`, and `io_pgetevents` without a signal mask.
+/// Implements `io_getevents`, and `io_pgetevents` without a signal mask, for a scheduled thread.
 ///
 /// # Safety
 /// As those system calls.
@@ -73,7 +73,10 @@ pub unsafe fn get_events(t: &Thread, [context, min, max, events, timeout, _]: [u
     let (mut count, mut outcome) = (0, None);
     loop {
         let (room, next) = (max - count, events + count * EVENT_BYTES);
-        let (due, time) = (pending(context, 0).min(room), clock::timespec(COMPLETION_NANOSECONDS));
+        let (due, time) = (
+            adjust_pending_count(context, 0).min(room),
+            clock::timespec(COMPLETION_WAIT_NANOSECONDS),
+        );
         // SAFETY: the rest of the caller's array.
         let new = unsafe { sys!(libc::SYS_io_getevents, context, due, room, next, &raw const time) };
         match new {
@@ -81,7 +84,7 @@ pub unsafe fn get_events(t: &Thread, [context, min, max, events, timeout, _]: [u
             ..0 => break,
             _ => count += new as usize,
         }
-        let left = pending(context, -new);
+        let left = adjust_pending_count(context, -new);
         if count >= min || outcome == Some(Outcome::TimedOut) || deadline <= clock::now() {
             break;
         }
@@ -101,7 +104,7 @@ pub unsafe fn get_events(t: &Thread, [context, min, max, events, timeout, _]: [u
     match count {
         0 => super::mutex::failed_try(t),
         _ => {
-            told_by(t, key(context));
+            told_by(t, sync_key_of_context(context));
             progress();
         }
     }

@@ -15,12 +15,12 @@ use crate::thread::{Thread, table};
 /// Called before the thread frees a block. If the caller, given by the thread's `frame`, is a prebuilt library, checks the free for races.
 #[inline]
 pub fn before(t: &Thread, block: u64) {
-    if prebuilt::exist() && table::all().unjoined.get() > 0 {
-        check(t, block);
+    if prebuilt::is_any_library_patched() && table::all().unjoined.get() > 0 {
+        check_free_for_races(t, block);
     }
 }
 
-fn check(t: &Thread, block: u64) {
+fn check_free_for_races(t: &Thread, block: u64) {
     let (caller, call) = (t.frame.get(), t.library_call.get());
     // A function that ends with a jump to `free` has left no frame.
     let is_tail_call = (caller.pc, caller.stack) == (call.pc, call.stack);
@@ -35,7 +35,7 @@ fn check(t: &Thread, block: u64) {
     match purpose() {
         Use::Granules => range::granules::<true>(block, len as i64, LIBRARY_FREE_DESC),
         Use::Statements => {
-            library_order::passes(t.id, pc);
+            library_order::on_possible_library_entry(t.id, pc);
             statements::check(block, len, LIBRARY_FREE_DESC, frame);
         }
         // Libraries free many other blocks, so only the thread at the program's own statement is postponed.

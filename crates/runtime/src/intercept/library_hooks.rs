@@ -1,8 +1,10 @@
 //! The handlers of the hooks that the runtime patches into [prebuilt] libraries.
 //!
-//! A call into the library is a scheduling point, and has edges to other threads' calls with the same first argument. A locked instruction
-//! is a sequentially consistent atomic operation that cannot race. A `syscall` instruction is handled like a call of the function
-//! `syscall`, and `rdtsc` returns the virtual clock's nanoseconds.
+//! A call into the library is a scheduling point, and conflicts with other threads' calls that have the same first argument. A locked
+//! instruction is a sequentially consistent atomic operation that cannot race. A `syscall` instruction is handled like a call of the
+//! function `syscall`, and `rdtsc` returns the virtual clock's nanoseconds.
+//!
+//! Conflicts go by the first argument because, with one object for each library, every two calls would conflict.
 
 use crate::base::frames::Frame;
 use crate::base::images::Image;
@@ -10,7 +12,7 @@ use crate::base::{objects, python, work};
 use crate::detect::{atomics, clocks, library_locks, library_order, unseen};
 use crate::direct::thread_states::{self, value};
 use crate::os::clock;
-use crate::prebuilt::{self, HOOK_OFFSET, Hook, HookKind};
+use crate::prebuilt::{self, HOOK_OFFSET_FROM_RETURN, HookKind, InstructionHook};
 use crate::sched::running::me;
 use crate::sched::state::{progress, scheduler};
 use crate::sched::token;
@@ -26,18 +28,18 @@ const RDX: usize = 2;
 const RSP: usize = 4;
 const RBP: usize = 5;
 const RDI: usize = 7;
-const SYSTEM_CALL_ARGUMENTS: [usize; 6] = [RDI, 6, RDX, 10, 8, 9];
-const RED_ZONE: u64 = 128;
+const SYSCALL_ARGUMENT_REGISTERS: [usize; 6] = [RDI, 6, RDX, 10, 8, 9];
+const STACK_RED_ZONE_BYTES: u64 = 128;
 /// The range of argument values that may be pointers.
-const POINTERS: core::ops::Range<u64> = 1 << 16..1 << 47;
+const PLAUSIBLE_POINTER_RANGE: core::ops::Range<u64> = 1 << 16..1 << 47;
 /// A thread yields after this many iterations of library loops that may be waiting for another thread.
-const POLLS: u32 = 1024;
+const POLLS_BEFORE_YIELD: u32 = 1024;
 /// The number of polling iterations that one `pause` instruction counts as. Loops that back off execute up to sixteen in a row.
-const PAUSE: u32 = 32;
+const POLLS_PER_PAUSE_INSTRUCTION: u32 = 32;
 
 /// The registers and return address that `dh_library_entry` saves, as they lie on its stack.
 #[repr(C)]
-struct Saved {
+struct HookSavedRegisters {
     pc: u64,
     registers: [u64; 16],
     flags: u64,
@@ -62,56 +64,62 @@ global_asm!(
     ".irp register, rsi, rdi, r8, r9, r10, r11", r"pop \register", ".endr",
     "add rsp, 32", "popfq", "pop rbp", ".cfi_def_cfa rsp, 136", ".cfi_restore rbp", "ret {red_zone}",
     ".cfi_endproc", ".popsection",
-    hook = const HOOK_OFFSET, red_zone = const RED_ZONE, dispatch = sym dispatch,
+    hook = const HOOK_OFFSET_FROM_RETURN, red_zone = const STACK_RED_ZONE_BYTES, dispatch = sym dispatch_hook,
 );
 
 unsafe extern "C" {
     fn dh_library_entry();
 }
 
-/// Patches hooks into the prebuilt libraries among these loaded files. See [`prebuilt::rewrite`] for `opened`.
+/// Patches hooks into the prebuilt (uninstrumented) libraries among these loaded files. `opened` is passed on to [`prebuilt::patch_libraries`].
 pub fn attach(images: &[Image], opened: Option<u64>) {
-    if !python::is_on() && images.iter().any(prebuilt::is_due) {
-        unseen::while_lifted(|| prebuilt::rewrite(images, opened, dh_library_entry as *const () as u64));
+    if !python::is_on() && images.iter().any(prebuilt::needs_patching) {
+        unseen::with_traps_lifted(|| prebuilt::patch_libraries(images, opened, dh_library_entry as *const () as u64));
     }
 }
 
-extern "C" fn dispatch(saved: &mut Saved) {
-    let at = saved.return_address + HOOK_OFFSET;
+extern "C" fn dispatch_hook(saved: &mut HookSavedRegisters) {
+    let at = saved.return_address + HOOK_OFFSET_FROM_RETURN;
     // SAFETY: the stub that has called holds its hook there.
-    let hook = unsafe { (at as *const Hook).read_unaligned() };
+    let hook = unsafe { (at as *const InstructionHook).read_unaligned() };
     work::count_rare(|rare| &mut rare.hooks);
     let is_alone = table::all().unjoined.get() == 0 || python::is_on();
     if is_alone && !matches!(hook.kind, HookKind::SystemCall | HookKind::TimeStamp) {
         return;
     }
     let Some(t) = me() else { return };
-    let stack = &raw const saved.return_address as u64 + size_of::<u64>() as u64 + RED_ZONE;
+    let stack = &raw const saved.return_address as u64 + size_of::<u64>() as u64 + STACK_RED_ZONE_BYTES;
     (saved.registers[RSP], saved.registers[RBP]) = (stack, saved.frame);
     let frame = Frame {
         pc: hook.pc,
         frame: saved.frame,
         stack,
     };
-    let address = hook.address(&saved.registers);
-    let after_instruction = at + size_of::<Hook>() as u64 + u64::from(hook.size);
+    let address = hook.effective_address(&saved.registers);
+    let after_instruction = at + size_of::<InstructionHook>() as u64 + u64::from(hook.size);
     match hook.kind {
-        HookKind::Entry => call(t, frame, saved.registers[RDI]),
+        HookKind::Entry => on_library_function_entry(t, frame, saved.registers[RDI]),
         HookKind::Update | HookKind::Arithmetic | HookKind::CompareExchange => {
             t.frame.set(frame);
             // Neither the exhaustive search nor the stale reads know this operation, and libc++ has no trap that would tell them.
             crate::systematic::give_up(deadheat_model::execution::Obstacle::UnseenCode);
-            update(t, &hook, address, saved.registers[RAX]);
+            on_locked_instruction(t, &hook, address, saved.registers[RAX]);
             crate::detect::weak::barrier();
-            library_locks::changed(t, address);
-            library_order::passes(t.id, hook.pc);
+            library_locks::after_lock_word_change(t, address);
+            library_order::on_possible_library_entry(t.id, hook.pc);
         }
-        HookKind::LastStore => unlock(t, address, hook.size),
-        HookKind::Fence => library_order::passes(t.id, hook.pc),
+        HookKind::LastStore => on_possible_unlock_store(t, address, hook.size),
+        HookKind::Fence => library_order::on_possible_library_entry(t.id, hook.pc),
         HookKind::Pause | HookKind::Poll => {
-            t.polls
-                .update(|count| count + if hook.kind == HookKind::Pause { PAUSE } else { 1 });
-            if t.polls.get() >= POLLS {
+            t.polls.update(|count| {
+                count
+                    + if hook.kind == HookKind::Pause {
+                        POLLS_PER_PAUSE_INSTRUCTION
+                    } else {
+                        1
+                    }
+            });
+            if t.polls.get() >= POLLS_BEFORE_YIELD {
                 t.polls.set(0);
                 t.frame.set(frame);
                 token::yield_spin(None);
@@ -129,7 +137,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
             saved.return_address = after_instruction;
         }
         HookKind::SystemCall => {
-            if let Some(result) = system_call(frame, &saved.registers) {
+            if let Some(result) = on_syscall_instruction(frame, &saved.registers) {
                 saved.registers[RAX] = result as u64;
                 saved.return_address = after_instruction;
             }
@@ -138,7 +146,7 @@ extern "C" fn dispatch(saved: &mut Saved) {
 }
 
 /// Handles the entry of a prebuilt library's function, whose first argument is `argument`. A call from outside is a scheduling point.
-fn call(t: &Thread, callee: Frame, argument: u64) {
+fn on_library_function_entry(t: &Thread, callee: Frame, argument: u64) {
     // SAFETY: the return address of the call.
     let pc = unsafe { *(callee.stack as *const u64) };
     if prebuilt::contains(pc) {
@@ -152,20 +160,21 @@ fn call(t: &Thread, callee: Frame, argument: u64) {
     t.library_call.set(t.frame.get());
     let library = || prebuilt::with_library(callee.pc, |library| library.code.start);
     let object = Some(argument)
-        .filter(|argument| POINTERS.contains(argument))
+        .filter(|argument| PLAUSIBLE_POINTER_RANGE.contains(argument))
         .or_else(library);
-    if !scheduler().has_quiet_point(t)
+    if !scheduler().can_skip_next_decision(t)
         && let Some((object, mut search)) = object.zip(scheduler().search())
     {
-        search.reaches_library(object);
+        search.before_prebuilt_library_call(object);
     }
-    library_order::passes(t.id, callee.pc);
+    library_order::on_possible_library_entry(t.id, callee.pc);
     token::point(Operation::Continue);
-    library_order::passes(t.id, callee.pc);
+    library_order::on_possible_library_entry(t.id, callee.pc);
 }
 
-/// Models the locked instruction that is about to execute. If it is a compare-exchange, it expects the low bytes of `expected`.
-fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
+/// Models the `lock`-prefixed instruction that a prebuilt library is about to execute. A compare-exchange expects the low bytes of
+/// `expected`.
+fn on_locked_instruction(t: &Thread, hook: &InstructionHook, address: u64, expected: u64) {
     let size = u64::from(hook.size);
     let usual = || Operation::Acquire(ObjectKind::Atomic, objects::object(address));
     match thread_states::operation(t.id, SiteKind::AtomicUpdate, address, value(address, size)) {
@@ -174,7 +183,7 @@ fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
             token::yield_spin(spin.address);
         }
         None if hook.kind == HookKind::Arithmetic => token::point(usual()),
-        None => token::point(library_locks::coming(t, address, usual())),
+        None => token::point(library_locks::operation_before_lock_word_write(t, address, usual())),
     }
     let (before, order) = (value(address, size), MemoryOrder::SequentiallyConsistent);
     let kind = match hook.kind {
@@ -187,10 +196,10 @@ fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
     };
     let mut state = thread_states::state(t.id);
     // An unlock finds another value than its lock did. A thread that spins finds the same one again.
-    if state.last == address && state.found != before && hook.kind != HookKind::Arithmetic {
+    if state.last == address && state.locked_instruction_value != before && hook.kind != HookKind::Arithmetic {
         progress();
     }
-    (state.last, state.found) = (address, before);
+    (state.last, state.locked_instruction_value) = (address, before);
     state.updated(address);
     if matches!(kind, AtomicKind::CompareExchange { success: true, .. }) {
         state.spin.progress();
@@ -210,8 +219,8 @@ fn update(t: &Thread, hook: &Hook, address: u64, expected: u64) {
 }
 
 /// Models a plain store of 0 that is about to execute. It counts as an atomic release only if it unlocks a lock that the thread holds.
-fn unlock(t: &Thread, address: u64, size: u8) {
-    if thread_states::recent_atomics(t.id).1.contains(&address) {
+fn on_possible_unlock_store(t: &Thread, address: u64, size: u8) {
+    if thread_states::recent_atomic_addresses(t.id).1.contains(&address) {
         thread_states::state(t.id).spin.progress();
         progress();
     }
@@ -231,15 +240,15 @@ fn unlock(t: &Thread, address: u64, size: u8) {
                 before,
             },
         );
-        library_locks::changed(t, address);
+        library_locks::after_lock_word_change(t, address);
     }
 }
 
 /// Makes the system call that these registers describe. Returns none if the instruction itself must make it, on the library's stack.
-fn system_call(frame: Frame, registers: &[u64; 16]) -> Option<isize> {
+fn on_syscall_instruction(frame: Frame, registers: &[u64; 16]) -> Option<isize> {
     let (number, arguments) = (
         registers[RAX] as usize,
-        SYSTEM_CALL_ARGUMENTS.map(|register| registers[register] as usize),
+        SYSCALL_ARGUMENT_REGISTERS.map(|register| registers[register] as usize),
     );
     let needs_stack = match number as i64 {
         libc::SYS_clone => arguments[1] != 0,

@@ -16,8 +16,8 @@ const RTLD_DI_SERINFO: c_int = 4;
 const RTLD_DI_SERINFOSIZE: c_int = 5;
 
 /// The layout of `Dl_serinfo` in words: a header with size and count, then a name and flags for each directory.
-const HEADER_WORDS: usize = 2;
-const ENTRY_WORDS: usize = 2;
+const SERINFO_HEADER_WORDS: usize = 2;
+const SERINFO_ENTRY_WORDS: usize = 2;
 
 /// Opens a library as if the code at `caller` had asked the C library.
 ///
@@ -26,8 +26,10 @@ const ENTRY_WORDS: usize = 2;
 pub unsafe fn open_for(caller: u64, file: *const c_char, flags: c_int) -> *mut c_void {
     // SAFETY: the caller's arguments, or a C string in place of the name.
     let open = |file, flags| unsafe { real!(dlopen: fn(*const c_char, c_int) -> *mut c_void)(file, flags) };
-    let (Some((library, path)), Some((executable, _))) = (file_at(caller), file_at(open_for as *const () as u64))
-    else {
+    let (Some((library, path)), Some((executable, _))) = (
+        loaded_file_containing(caller),
+        loaded_file_containing(open_for as *const () as u64),
+    ) else {
         return open(file, flags);
     };
     if file.is_null() || library == executable {
@@ -43,7 +45,10 @@ pub unsafe fn open_for(caller: u64, file: *const c_char, flags: c_int) -> *mut c
         return open(file, flags);
     }
     // Both paths end with the system's directories, which the loader searches after its cache.
-    let (mut own, mut common) = (search_path(library), search_path(executable));
+    let (mut own, mut common) = (
+        library_search_directories(library),
+        library_search_directories(executable),
+    );
     while !own.is_empty() && own.last() == common.last() {
         own.pop();
         common.pop();
@@ -61,7 +66,7 @@ pub unsafe fn open_for(caller: u64, file: *const c_char, flags: c_int) -> *mut c
 }
 
 /// The handle and the path of the loaded file that contains an address.
-fn file_at(address: u64) -> Option<(*mut c_void, &'static [u8])> {
+fn loaded_file_containing(address: u64) -> Option<(*mut c_void, &'static [u8])> {
     let mut info = core::mem::MaybeUninit::<libc::Dl_info>::zeroed();
     let mut handle = null_mut();
     // SAFETY: the loader fills both results. The file stays loaded during its own call.
@@ -72,19 +77,19 @@ fn file_at(address: u64) -> Option<(*mut c_void, &'static [u8])> {
 }
 
 /// The directories in which a loaded file looks for libraries, in order.
-fn search_path(handle: *mut c_void) -> Vec<Vec<u8>> {
-    let mut info = alloc::vec![0usize; HEADER_WORDS + ENTRY_WORDS];
+fn library_search_directories(handle: *mut c_void) -> Vec<Vec<u8>> {
+    let mut info = alloc::vec![0usize; SERINFO_HEADER_WORDS + SERINFO_ENTRY_WORDS];
     // SAFETY: the loader first writes the header, then as many bytes as the header says.
     unsafe {
         if libc::dlinfo(handle, RTLD_DI_SERINFOSIZE, info.as_mut_ptr().cast()) != 0 {
             return Vec::new();
         }
-        info.resize(info[0].div_ceil(size_of::<usize>()) + HEADER_WORDS, 0);
+        info.resize(info[0].div_ceil(size_of::<usize>()) + SERINFO_HEADER_WORDS, 0);
         if libc::dlinfo(handle, RTLD_DI_SERINFO, info.as_mut_ptr().cast()) != 0 {
             return Vec::new();
         }
-        let entries = info[HEADER_WORDS..]
-            .chunks(ENTRY_WORDS)
+        let entries = info[SERINFO_HEADER_WORDS..]
+            .chunks(SERINFO_ENTRY_WORDS)
             .take(info[1] as c_uint as usize);
         entries.map(|entry| c_string(entry[0] as *const _).to_vec()).collect()
     }

@@ -11,19 +11,19 @@ use libc::{SIGEV_NONE, addrinfo, c_char, c_int, sigevent};
 const GAI_WAIT: c_int = 0;
 const GAI_NOWAIT: c_int = 1;
 
-/// The beginning of a `struct gaicb`.
+/// The leading fields of glibc's `struct gaicb`, which describes one name lookup of `getaddrinfo_a`.
 #[repr(C)]
-pub struct Request {
+pub struct GetaddrinfoRequest {
     name: *const c_char,
     service: *const c_char,
     hints: *const addrinfo,
     result: *mut addrinfo,
-    /// What `gai_error` returns.
+    /// The status of the lookup, which `gai_error` returns.
     status: c_int,
 }
 
 interpose! {
-    fn getaddrinfo_a(t; mode: c_int, list: *mut *mut Request, count: c_int, event: *const sigevent) -> c_int {
+    fn getaddrinfo_a(t; mode: c_int, list: *mut *mut GetaddrinfoRequest, count: c_int, event: *const sigevent) -> c_int {
         let notifies = event.as_ref().is_some_and(|event| event.sigev_notify != SIGEV_NONE);
         if mode == GAI_WAIT || mode == GAI_NOWAIT && !notifies {
             let look_up = real!(getaddrinfo: fn(*const c_char, *const c_char, *const addrinfo, *mut *mut addrinfo) -> c_int);
@@ -33,7 +33,7 @@ interpose! {
             return 0;
         }
         not_modelled("getaddrinfo_a");
-        let request = real!(getaddrinfo_a: fn(c_int, *mut *mut Request, c_int, *const sigevent) -> c_int);
+        let request = real!(getaddrinfo_a: fn(c_int, *mut *mut GetaddrinfoRequest, c_int, *const sigevent) -> c_int);
         notification::by_event(t, event, |event| request(mode, list, count, event))
     }
 }

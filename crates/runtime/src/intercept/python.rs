@@ -9,7 +9,7 @@ macro_rules! hook {
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($p: $ty),*) $(-> $r)? {
             let Some($t) = crate::sched::running::me() else { return Default::default() };
-            $t.frame.set(crate::memory::python_frames::caller(crate::base::frames::frame!()));
+            $t.frame.set(crate::memory::python_frames::extension_caller_frame(crate::base::frames::frame!()));
             $body
         }
     )* };
@@ -19,7 +19,7 @@ pub mod gil;
 mod locks;
 mod objects;
 
-use crate::base::python::{INTERPRETER, Interpreter};
+use crate::base::python::{INTERPRETER, PythonInterpreterInfo};
 use crate::base::{report, settings};
 use crate::direct::unordered;
 use crate::memory::stacks;
@@ -29,20 +29,20 @@ use deadheat_wire::python::{self, Label};
 use deadheat_wire::record::Record;
 
 hook! {
-    fn dh_python_attach(_t; interpreter: *const Interpreter) -> bool {
+    fn dh_python_attach(_t; interpreter: *const PythonInterpreterInfo) -> bool {
         // SAFETY: the launcher's structure.
         let interpreter = unsafe { *interpreter };
         INTERPRETER.set(interpreter);
         stacks::rules_changed();
         // Stack walks call the interpreter, so its code cannot be trapped.
-        unordered::stop(python::INTERPRETER);
+        unordered::stop(python::INTERPRETER_DISPLAY_NAME);
         report::write(&Record::Label(interpreter.gil, Label::Gil));
         true
     }
     fn dh_python_selected_test(t; buffer: *mut u8, capacity: usize) -> usize {
         // The launcher asks for the length first.
         if capacity == 0 {
-            crate::events::before_request(t);
+            crate::events::before_test_reads_plan(t);
         }
         let Some(plan) = settings::plan() else { return 0 };
         // The tests of a suite share the start-up, so none of them is charged for it.
@@ -55,7 +55,7 @@ hook! {
     }
     fn dh_python_variable(_t; name: *const u8, length: usize) {
         // SAFETY: the launcher's bytes.
-        crate::os::usage::variable(unsafe { core::slice::from_raw_parts(name, length) });
+        crate::os::usage::record_env_variable_read(unsafe { core::slice::from_raw_parts(name, length) });
     }
     fn dh_python_loop(_t;) {
         if table::live() > 1 {

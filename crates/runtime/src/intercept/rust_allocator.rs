@@ -15,7 +15,7 @@ pub extern "C" fn dh_block_allocated(block: u64, size: u64) {
     }
 }
 
-/// Called before a Rust global allocator frees a block. The pass gives this call a site, so that the free is checked as an access.
+/// Called before a Rust global allocator frees a block. The compiler pass instruments this call, so that the free is checked as an access.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_block_freed(block: u64, size: u64) {
     if running::running() {

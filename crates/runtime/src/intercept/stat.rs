@@ -14,7 +14,7 @@ use libc::{AT_FDCWD, c_char, c_int};
 
 /// Whether glibc exports the `stat` functions. Checks the version, since a failed look-up would leave a message for the program's
 /// `dlerror`.
-fn is_exported() -> bool {
+fn glibc_exports_stat() -> bool {
     // SAFETY: a static C string.
     let version = unsafe { c_string(libc::gnu_get_libc_version()) };
     version >= &b"2.33"[..]
@@ -41,7 +41,7 @@ macro_rules! system_calls {
             }
             // SAFETY: the caller's arguments; the kernel's structure is the C library's.
             unsafe {
-                match is_exported() {
+                match glibc_exports_stat() {
                     true => real!($name: fn($($ty),*) -> c_int)($($p),*),
                     false => c_result(sys!(libc::$number, $($p),*)) as c_int,
                 }

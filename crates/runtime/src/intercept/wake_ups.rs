@@ -11,12 +11,12 @@ use deadheat_model::Operation;
 /// Waits, unless the run chooses a spurious wake-up.
 pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Option<Outcome> {
     // A distant deadline does not pass while other threads can run. The nearest thing to that timeout is a spurious wake-up.
-    if systematic::expires(t) && !token::is_near(deadline) {
-        systematic::cannot_expire(t);
-        weak::scripted(t.id).is_spurious = true;
+    if systematic::should_next_wait_time_out(t) && !token::is_near(deadline) {
+        systematic::note_timeout_too_distant(t);
+        weak::scripted_behaviour_of(t.id).is_spurious = true;
     }
-    let outcome = (!weak::wakes_spuriously(t.id, wait.address())).then(|| token::wait(t, wait, next, deadline));
-    long_timeouts::wait_ended(wait.address());
+    let outcome = (!weak::decide_spurious_wakeup(t.id, wait.address())).then(|| token::wait(t, wait, next, deadline));
+    long_timeouts::forget_missed_signal(wait.address());
     outcome
 }
 
@@ -28,14 +28,14 @@ pub fn woken(t: &Thread, address: u64, count: usize, waits: impl Fn(&Thread) -> 
             .count()
     };
     let skipped = if count == 1 {
-        weak::waiter(t.id, address, waiters)
+        weak::choose_waiter_to_signal(t.id, address, waiters)
     } else {
         0
     };
-    let mut woken = table::waiting(count.saturating_add(skipped), &waits);
+    let mut woken = table::first_waiters_in_queue(count.saturating_add(skipped), &waits);
     woken.drain(..skipped);
     if woken.is_empty() {
-        long_timeouts::signal_missed(t, address);
+        long_timeouts::note_signal_without_waiter(t, address);
     }
     woken
 }

@@ -15,9 +15,9 @@ use deadheat_wire::record::{Launch, Record};
 use libc::{c_char, c_int};
 
 /// The upper 32 bits that mark an `RLIMIT_LOCKS` value as set by the runtime. The lower 32 bits are then a process id.
-const MARK: u64 = 0x6465_6164;
+const RLIMIT_LOCKS_MAGIC: u64 = 0x6465_6164;
 /// The maximum number of bytes of a command line that are recorded.
-const MAX_COMMAND: usize = 16 << 10;
+const MAX_COMMAND_LINE_BYTES: usize = 16 << 10;
 
 /// Describes a program that is about to be started. `directory` is the descriptor that a relative `file` starts from.
 ///
@@ -29,10 +29,10 @@ pub unsafe fn describe(directory: c_int, file: *const c_char, arguments: *const 
         // SAFETY: the caller's promise.
         false => String::from_utf8_lossy(unsafe { c_string(string) }).into_owned(),
     };
-    crate::os::usage::program(directory, file);
+    crate::os::usage::record_program_launch(directory, file);
     let mut program = text(file);
     if directory != libc::AT_FDCWD && !program.starts_with('/') {
-        let base = link(&alloc::format!("/proc/thread-self/fd/{directory}\0"));
+        let base = read_link_as_string(&alloc::format!("/proc/thread-self/fd/{directory}\0"));
         program = match program.is_empty() {
             true => base,
             false => alloc::format!("{base}/{program}"),
@@ -43,25 +43,25 @@ pub unsafe fn describe(directory: c_int, file: *const c_char, arguments: *const 
     let mut bytes = 0;
     let fits = |argument: &String| {
         bytes += argument.len() + 1;
-        bytes <= MAX_COMMAND
+        bytes <= MAX_COMMAND_LINE_BYTES
     };
     let all = all.take_while(|argument| !argument.is_null()).skip(1);
     Launch {
         program,
         arguments: all.map(text).take_while(fits).collect(),
-        directory: link("/proc/thread-self/cwd\0"),
+        directory: read_link_as_string("/proc/thread-self/cwd\0"),
         child: None,
         time_ns: time_of_day(libc::CLOCK_REALTIME_COARSE),
     }
 }
 
 /// The target of a symbolic link, whose path ends in NUL. Empty if there is none.
-fn link(path: &str) -> String {
-    String::from_utf8_lossy(&link_target(path)).into_owned()
+fn read_link_as_string(path: &str) -> String {
+    String::from_utf8_lossy(&read_link_as_bytes(path)).into_owned()
 }
 
 /// The target of a symbolic link as bytes. `path` ends in NUL. The result is empty if there is no such link.
-pub fn link_target(path: &str) -> Vec<u8> {
+pub fn read_link_as_bytes(path: &str) -> Vec<u8> {
     let mut target = alloc::vec![0u8; libc::PATH_MAX as usize];
     // SAFETY: a terminated path and a buffer of ours.
     let length = unsafe { sys!(libc::SYS_readlink, path.as_ptr(), target.as_mut_ptr(), target.len()) };
@@ -70,18 +70,19 @@ pub fn link_target(path: &str) -> Vec<u8> {
 }
 
 /// The soft and the hard limit of `RLIMIT_LOCKS`, through which a process passes a mark to its descendants.
-pub fn limits() -> [u64; 2] {
+pub fn read_rlimit_locks() -> [u64; 2] {
     let mut limits = [0; 2];
     // SAFETY: the kernel fills the buffer.
     unsafe { sys!(libc::SYS_prlimit64, 0i32, libc::RLIMIT_LOCKS, 0usize, &raw mut limits) };
     limits
 }
 
-/// Lets the descendants of this process find the record file, unless an ancestor has done so.
+/// Stores this process's ID in the inherited `RLIMIT_LOCKS` limit, so that its descendants can find the run's record file. Does nothing if
+/// an ancestor has done so.
 pub fn mark() {
-    let [soft, hard] = limits();
-    if soft >> 32 != MARK && settings::plan().is_some_and(|plan| plan.follow) {
-        let marked = [MARK << 32 | getpid() as u64, hard];
+    let [soft, hard] = read_rlimit_locks();
+    if soft >> 32 != RLIMIT_LOCKS_MAGIC && settings::plan().is_some_and(|plan| plan.follow) {
+        let marked = [RLIMIT_LOCKS_MAGIC << 32 | getpid() as u64, hard];
         // SAFETY: a buffer of ours.
         unsafe { sys!(libc::SYS_prlimit64, 0i32, libc::RLIMIT_LOCKS, &raw const marked, 0usize) };
     }
@@ -89,22 +90,22 @@ pub fn mark() {
 
 /// Called when this program starts without a plan. If a run started it, reports it as uncontrolled in the records of that run.
 pub fn report_uncontrolled() {
-    let [soft, _] = limits();
-    if soft >> 32 != MARK {
+    let [soft, _] = read_rlimit_locks();
+    if soft >> 32 != RLIMIT_LOCKS_MAGIC {
         return;
     }
-    let environment = read(&alloc::format!("/proc/{}/environ\0", soft as u32));
+    let environment = read_proc_file(&alloc::format!("/proc/{}/environ\0", soft as u32));
     let mut variables = environment.split_inclusive(|byte| *byte == 0);
     let record = variables.find_map(|text| text.strip_prefix(RECORD_VARIABLE.as_bytes())?.strip_prefix(b"="));
     if record.is_some_and(|path| path.ends_with(&[0]) && report::start(path)) {
-        report::write(&Record::Uncontrolled(link("/proc/self/exe\0")));
+        report::write(&Record::Uncontrolled(read_link_as_string("/proc/self/exe\0")));
         report::leave();
         report::close();
     }
 }
 
 /// The contents of a file of `/proc`, whose path ends in NUL.
-fn read(path: &str) -> Vec<u8> {
+fn read_proc_file(path: &str) -> Vec<u8> {
     let (mut contents, mut buffer) = (Vec::new(), [0u8; 4096]);
     // SAFETY: a terminated path, and a buffer and a descriptor of ours.
     unsafe {

@@ -1,4 +1,4 @@
-//! Reports the calls that could notice a [`Residue`] of earlier runs.
+//! Reports the calls that could notice state that earlier runs have left behind (a [`Residue`]).
 
 use crate::base::held::Shared;
 use crate::base::report;
@@ -7,13 +7,13 @@ use core::cell::Cell;
 use deadheat_wire::record::Record;
 use deadheat_wire::residue::Residue;
 
-/// One bit for each kind of `Residue` that this run has already reported.
-static REPORTED: Shared<Cell<u8>> = Shared::cell(0);
+/// One bit for each kind of `Residue` (state left over from earlier runs) that this run has already reported it may notice.
+static REPORTED_LEFTOVER_STATE_KINDS: Shared<Cell<u8>> = Shared::cell(0);
 
 /// Records, once for each kind, that the running thread makes a call that could notice this state left over from earlier runs.
 pub fn may_notice(residue: Residue) {
     let bit = 1 << residue as u8;
-    if REPORTED.replace(REPORTED.get() | bit) & bit == 0 {
+    if REPORTED_LEFTOVER_STATE_KINDS.replace(REPORTED_LEFTOVER_STATE_KINDS.get() | bit) & bit == 0 {
         report::write(&Record::MayNotice(residue));
     }
 }

@@ -3,27 +3,27 @@
 use core::sync::atomic::AtomicBool;
 use core::sync::atomic::Ordering::Relaxed;
 
-static MAY_WAKE: AtomicBool = AtomicBool::new(false);
+static MAY_BE_WOKEN_EXTERNALLY: AtomicBool = AtomicBool::new(false);
 
 /// Whether the program has created a kernel timer or begun an asynchronous operation.
-static TIMED: AtomicBool = AtomicBool::new(false);
+static HAS_REAL_TIME_OPERATION: AtomicBool = AtomicBool::new(false);
 
 /// Whether an event that a thread polls for may arrive as real time passes, from the kernel or from an uncontrolled thread.
 pub fn may_run_out() -> bool {
-    TIMED.load(Relaxed) || may_wake()
+    HAS_REAL_TIME_OPERATION.load(Relaxed) || may_wake()
 }
 
 /// Whether a thread that the runtime does not control may wake waiting threads.
 pub fn may_wake() -> bool {
-    MAY_WAKE.load(Relaxed)
+    MAY_BE_WOKEN_EXTERNALLY.load(Relaxed)
 }
 
 /// Notes that the program has begun something that completes in real time, such as a kernel timer or an asynchronous operation.
 pub fn takes_real_time() {
-    TIMED.store(true, Relaxed);
+    HAS_REAL_TIME_OPERATION.store(true, Relaxed);
 }
 
 /// Notes that a thread that the runtime does not control may write to memory that other threads wait on.
 pub fn wakes() {
-    MAY_WAKE.store(true, Relaxed);
+    MAY_BE_WOKEN_EXTERNALLY.store(true, Relaxed);
 }

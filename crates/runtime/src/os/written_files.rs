@@ -11,35 +11,35 @@ use core::ffi::c_int;
 use deadheat_wire::record::Record;
 use deadheat_wire::usage::Use;
 
-static PATHS: Held<BTreeSet<Vec<u8>>> = Held::new(BTreeSet::new());
+static WRITTEN_FILE_PATHS: Held<BTreeSet<Vec<u8>>> = Held::new(BTreeSet::new());
 
 /// Notes that the process has changed the file of this name, which may be relative to the descriptor `directory`.
-pub fn note(directory: c_int, name: &[u8]) {
+pub fn note_file_written(directory: c_int, name: &[u8]) {
     if settings::plan().is_some_and(|plan| plan.extension.third.hashes_written_files) {
-        let path = usage::absolute(directory, name).filter(|path| !usage::is_temporary(path));
-        PATHS.borrow_mut().extend(path);
+        let path = usage::absolute_path(directory, name).filter(|path| !usage::is_generated_temp_path(path));
+        WRITTEN_FILE_PATHS.borrow_mut().extend(path);
     }
 }
 
 /// Flushes the C streams after the last exit handler, as `exit` is about to, so that the written files can be hashed.
-pub fn flush() {
-    if !PATHS.borrow().is_empty() {
+pub fn flush_c_streams() {
+    if !WRITTEN_FILE_PATHS.borrow().is_empty() {
         // SAFETY: the function takes no lock, and leaves the streams usable.
         unsafe { real!(fcloseall: fn() -> c_int)() };
     }
 }
 
 /// Records the path and hash of each written file that still exists.
-pub fn finish() {
-    for path in core::mem::take(&mut *PATHS.borrow_mut()) {
-        if let Some(hash) = hash_of(&path) {
+pub fn record_file_hashes() {
+    for path in core::mem::take(&mut *WRITTEN_FILE_PATHS.borrow_mut()) {
+        if let Some(hash) = hash_file_contents(&path) {
             report::write(&Record::Used(Use::Written(path, hash)));
         }
     }
 }
 
-/// The FNV-1a hash of a regular file.
-fn hash_of(path: &[u8]) -> Option<u64> {
+/// The FNV-1a hash of the contents of the file at this path. `None` if it is not a regular file.
+fn hash_file_contents(path: &[u8]) -> Option<u64> {
     let (path, mut buffer) = ([path, b"\0"].concat(), alloc::vec![0u8; 1 << 16]);
     // SAFETY: a terminated path, and buffers and a descriptor of ours.
     unsafe {

@@ -1,6 +1,7 @@
-//! Caches the instruction windows to patch in each library, in a file named by its build id. The cache affects only the speed of a run.
+//! Caches the windows (runs of instructions to replace by jumps) of each library, in a file named by its build id. The cache affects only
+//! the speed of a run.
 
-use super::windows::Window;
+use super::windows::InstructionPatchWindow;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::base::sys::{read_file, sys};
@@ -11,58 +12,68 @@ use core::hash::BuildHasher;
 use core::ops::Range;
 use deadheat_wire::server::{KNOWN_LIBRARIES, NEW_LIBRARIES};
 
-/// The version in the names of cache files. Raise it when the choice of instruction windows changes.
-const VERSION: u32 = 3;
-/// A `Window` in a cache file: its offset from the start of the code, its length, and its `poll`, `is_entry` and `follows_callback`.
-type Row = [[u8; 4]; 5];
+/// The version in the names of cache files. Raise it when the choice of the instructions to patch changes.
+const CACHE_FORMAT_VERSION: u32 = 3;
+/// A `InstructionPatchWindow` in a cache file: its offset from the start of the code, its length, and its `poll`, `is_function_entry` and `follows_callback`.
+type EncodedPatchWindow = [[u8; 4]; 5];
 
 /// The parent of the runs' directories, which also holds the cache directories.
-static SCRATCH: Held<Vec<u8>> = Held::new(Vec::new());
+static CACHE_PARENT_DIRECTORY: Held<Vec<u8>> = Held::new(Vec::new());
 
 /// Derives the location of the cache from `plan`, the path of the run's plan.
 pub fn locate(plan: &[u8]) {
-    *SCRATCH.borrow_mut() = plan.rsplitn(3, |byte| *byte == b'/').nth(2).unwrap_or_default().into();
+    *CACHE_PARENT_DIRECTORY.borrow_mut() = plan.rsplitn(3, |byte| *byte == b'/').nth(2).unwrap_or_default().into();
 }
 
-fn row(window: &Window, start: u64) -> Row {
+fn encode_window(window: &InstructionPatchWindow, start: u64) -> EncodedPatchWindow {
     let Range { start: first, end } = window.code;
     let poll = window.poll.map_or(0, |poll| poll + 1 - first);
     [
         first - start,
         end - first,
         poll,
-        window.is_entry.into(),
+        window.is_function_entry.into(),
         window.follows_callback.into(),
     ]
     .map(|field| (field as u32).to_le_bytes())
 }
 
-fn window(row: &[u8], start: u64) -> Window {
+fn decode_window(row: &[u8], start: u64) -> InstructionPatchWindow {
     let field = |index: usize| u64::from(u32::from_le_bytes(row.as_chunks().0[index]));
     let first = start + field(0);
-    Window {
+    InstructionPatchWindow {
         code: first..first + field(1),
         poll: field(2).checked_sub(1).map(|poll| first + poll),
-        is_entry: field(3) != 0,
+        is_function_entry: field(3) != 0,
         follows_callback: field(4) != 0,
     }
 }
 
-/// The instruction windows of the library with this build id and code range. They are read from the cache, or computed by `find`.
-pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -> Vec<Window>) -> Vec<Window> {
+/// The runs of instructions to patch in the library with this build id and code range. They are read from the cache, or computed by `find`.
+pub fn load_or_compute_patch_windows(
+    build_id: Option<&[u8]>,
+    code: &Range<u64>,
+    find: impl FnOnce() -> Vec<InstructionPatchWindow>,
+) -> Vec<InstructionPatchWindow> {
     let Some(build_id) = build_id else { return find() };
     let id = String::from_iter(build_id.iter().map(|byte| format!("{byte:02x}")));
-    let name = format!("{id}-{:x}-{VERSION}", code.end - code.start);
-    let path = |directory: &str| [&SCRATCH.borrow()[..], format!("/{directory}/{name}\0").as_bytes()].concat();
+    let name = format!("{id}-{:x}-{CACHE_FORMAT_VERSION}", code.end - code.start);
+    let path = |directory: &str| {
+        [
+            &CACHE_PARENT_DIRECTORY.borrow()[..],
+            format!("/{directory}/{name}\0").as_bytes(),
+        ]
+        .concat()
+    };
     let checksum = |rows: &[u8]| FixedState.hash_one((&name, rows)).to_le_bytes();
     let stored = |directory| {
         let file = read_file(&path(directory))?;
         let (rows, _) = file.split_last_chunk().filter(|(rows, sum)| checksum(rows) == **sum)?;
         Some(
-            rows.as_chunks::<{ size_of::<Row>() }>()
+            rows.as_chunks::<{ size_of::<EncodedPatchWindow>() }>()
                 .0
                 .iter()
-                .map(|row| window(row, code.start))
+                .map(|row| decode_window(row, code.start))
                 .collect(),
         )
     };
@@ -70,18 +81,23 @@ pub fn windows(build_id: Option<&[u8]>, code: &Range<u64>, find: impl FnOnce() -
         .or_else(|| stored(NEW_LIBRARIES))
         .unwrap_or_else(|| {
             let windows = find();
-            let mut file = Vec::from_iter(windows.iter().flat_map(|window| row(window, code.start)).flatten());
+            let mut file = Vec::from_iter(
+                windows
+                    .iter()
+                    .flat_map(|window| encode_window(window, code.start))
+                    .flatten(),
+            );
             file.extend(checksum(&file));
             // A run in place would be abandoned for changing a shared file.
             if !crate::in_place::is_on() {
-                write(&path(NEW_LIBRARIES), &file);
+                write_cache_file(&path(NEW_LIBRARIES), &file);
             }
             windows
         })
 }
 
 /// Writes a cache file. No lock is needed, since other processes can only be writing the same bytes.
-fn write(path: &[u8], bytes: &[u8]) {
+fn write_cache_file(path: &[u8], bytes: &[u8]) {
     // SAFETY: a terminated path and a buffer of ours. Both calls fail if the file could not be opened.
     unsafe {
         let file = sys!(

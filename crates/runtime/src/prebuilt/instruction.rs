@@ -4,8 +4,8 @@ use core::ops::Range;
 use yaxpeax_arch::LengthedInstruction;
 use yaxpeax_x86::long_mode::{self, InstDecoder, Opcode, Operand, RegSpec};
 
-const RETURN_BYTE: u8 = 0xc3;
-const PAUSE: [u8; 2] = [0xf3, 0x90];
+const RET_OPCODE: u8 = 0xc3;
+const PAUSE_INSTRUCTION_BYTES: [u8; 2] = [0xf3, 0x90];
 
 /// Why the runtime is called before an instruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,10 +36,10 @@ pub enum HookKind {
 /// The description of a hooked instruction, which its stub passes to the runtime.
 #[derive(Clone, Copy, Debug)]
 #[repr(C)]
-pub struct Hook {
+pub struct InstructionHook {
     /// An address inside the instruction, which serves as a return address in stacks.
     pub pc: u64,
-    operand: Address,
+    operand: MemoryOperand,
     /// What the instruction does.
     pub kind: HookKind,
     /// The size in bytes of the instruction's memory access, or the length of the instruction if it has none.
@@ -49,18 +49,18 @@ pub struct Hook {
 /// A memory operand. A register that is not used has the factor 0.
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C)]
-struct Address {
+struct MemoryOperand {
     displacement: u64,
     /// The base and the index of the operand, each as a register number and a scale factor.
     terms: [[u8; 2]; 2],
 }
 
-impl Hook {
+impl InstructionHook {
     /// A hook without an operand, for the instruction at this address.
-    pub(super) fn plain(kind: HookKind, start: u64) -> Hook {
-        Hook {
+    pub(super) fn without_operand(kind: HookKind, start: u64) -> InstructionHook {
+        InstructionHook {
             pc: start + 1,
-            operand: Address::default(),
+            operand: MemoryOperand::default(),
             kind,
             size: 0,
         }
@@ -68,7 +68,7 @@ impl Hook {
 
     /// The address that the instruction accesses with these values in the registers.
     #[inline]
-    pub fn address(&self, registers: &[u64; 16]) -> u64 {
+    pub fn effective_address(&self, registers: &[u64; 16]) -> u64 {
         let term = |[register, factor]: [u8; 2]| registers[usize::from(register & 15)].wrapping_mul(factor.into());
         self.operand
             .terms
@@ -80,7 +80,7 @@ impl Hook {
 
 /// A direct jump.
 #[derive(Clone, Copy)]
-pub struct Jump {
+pub struct DirectJump {
     /// The x86 condition code, if the jump is conditional.
     pub condition: Option<u8>,
     /// The address that the jump leads to.
@@ -88,7 +88,7 @@ pub struct Jump {
 }
 
 /// A decoded instruction in loaded code.
-pub struct Instruction {
+pub struct DecodedInstruction {
     /// The address of the instruction.
     pub start: u64,
     /// The machine code of the instruction.
@@ -99,7 +99,7 @@ pub struct Instruction {
 }
 
 /// Decodes the instructions in a range of loaded code. Stops early at bytes that are not a valid instruction.
-pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
+pub fn decode_instructions(code: &Range<u64>) -> impl Iterator<Item = DecodedInstruction> + use<> {
     // SAFETY: the range is that of a function in a loaded file.
     let mut rest = unsafe { core::slice::from_raw_parts(code.start as *const u8, (code.end - code.start) as usize) };
     let decoder = InstDecoder::default();
@@ -108,7 +108,7 @@ pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
         let bytes;
         (bytes, rest) = rest.split_at(decoded.len().to_const() as usize);
         let (start, next_byte) = (bytes.as_ptr() as u64, rest.first().copied());
-        Some(Instruction {
+        Some(DecodedInstruction {
             start,
             bytes,
             decoded,
@@ -117,24 +117,24 @@ pub fn decode(code: &Range<u64>) -> impl Iterator<Item = Instruction> + use<> {
     })
 }
 
-impl Instruction {
+impl DecodedInstruction {
     /// The address just after this instruction.
-    pub fn end(&self) -> u64 {
+    pub fn end_address(&self) -> u64 {
         self.start + self.bytes.len() as u64
     }
 
-    /// The hook for this instruction, if it needs one.
+    /// The hook (a call into the runtime) to insert before this instruction, if the instruction needs one.
     #[inline]
-    pub fn hook(&self) -> Option<Hook> {
+    pub fn required_hook(&self) -> Option<InstructionHook> {
         use Opcode::*;
         let (opcode, is_locked) = (self.decoded.opcode(), self.decoded.prefixes.lock());
         let kind = match opcode {
             SYSCALL => HookKind::SystemCall,
             RDTSC | RDTSCP => HookKind::TimeStamp,
             MFENCE => HookKind::Fence,
-            NOP if self.bytes == PAUSE => HookKind::Pause,
-            MOV if self.next_byte == Some(RETURN_BYTE) && self.has_zero() => HookKind::LastStore,
-            OR | ADD if is_locked && self.has_zero() => HookKind::Fence,
+            NOP if self.bytes == PAUSE_INSTRUCTION_BYTES => HookKind::Pause,
+            MOV if self.next_byte == Some(RET_OPCODE) && self.has_zero_immediate() => HookKind::LastStore,
+            OR | ADD if is_locked && self.has_zero_immediate() => HookKind::Fence,
             ADD | SUB | XADD | INC | DEC if is_locked => HookKind::Arithmetic,
             CMPXCHG if is_locked => HookKind::CompareExchange,
             _ if is_locked || opcode == XCHG => HookKind::Update,
@@ -142,11 +142,11 @@ impl Instruction {
         };
         let (operand, size) = match kind {
             HookKind::SystemCall | HookKind::TimeStamp | HookKind::Fence | HookKind::Pause => {
-                (Address::default(), self.bytes.len() as u8)
+                (MemoryOperand::default(), self.bytes.len() as u8)
             }
-            _ => (self.address()?, self.decoded.mem_size()?.bytes_size()?),
+            _ => (self.memory_operand()?, self.decoded.mem_size()?.bytes_size()?),
         };
-        Some(Hook {
+        Some(InstructionHook {
             pc: self.start + 1,
             operand,
             kind,
@@ -158,7 +158,7 @@ impl Instruction {
         (0..self.decoded.operand_count()).map(|number| self.decoded.operand(number))
     }
 
-    fn has_zero(&self) -> bool {
+    fn has_zero_immediate(&self) -> bool {
         let is_zero = |operand| {
             use Operand::*;
             matches!(
@@ -170,7 +170,7 @@ impl Instruction {
     }
 
     /// The instruction's memory operand, unless that is thread-local or uses 32-bit addressing.
-    fn address(&self) -> Option<Address> {
+    fn memory_operand(&self) -> Option<MemoryOperand> {
         let parts = |operand| match operand {
             Operand::MemDeref { base } => Some((Some(base), None, 0)),
             Operand::Disp { base, disp } => Some((Some(base), None, disp)),
@@ -190,10 +190,10 @@ impl Instruction {
             .operands()
             .find_map(parts)
             .filter(|_| !prefixes.fs() && !prefixes.gs())?;
-        if let Some((_, displacement)) = self.relative_operand() {
-            return Some(Address {
+        if let Some((_, displacement)) = self.rip_relative_operand() {
+            return Some(MemoryOperand {
                 displacement,
-                ..Address::default()
+                ..MemoryOperand::default()
             });
         }
         let term = |term: Option<(RegSpec, u8)>| match term {
@@ -201,14 +201,14 @@ impl Instruction {
             None => Some([0; 2]),
         };
         let terms = [term(base.map(|base| (base, 1)))?, term(index)?];
-        Some(Address {
+        Some(MemoryOperand {
             displacement: i64::from(displacement) as u64,
             terms,
         })
     }
 
     /// For an instruction with a RIP-relative operand: the index of the displacement in the instruction's bytes, and the operand's address.
-    pub fn relative_operand(&self) -> Option<(usize, u64)> {
+    pub fn rip_relative_operand(&self) -> Option<(usize, u64)> {
         let displacement = self.operands().find_map(|operand| match operand {
             Operand::MemDeref { base } | Operand::MemDerefMasked { base, .. } if base == RegSpec::RIP => Some(0),
             Operand::Disp { base, disp } | Operand::DispMasked { base, disp, .. } if base == RegSpec::RIP => Some(disp),
@@ -217,12 +217,12 @@ impl Instruction {
         // It follows the byte that names this addressing mode.
         let is_it = |bytes: &[u8]| bytes[0] & 0xc7 == 5 && bytes[1..] == displacement.to_le_bytes();
         let index = self.bytes.windows(5).position(is_it)? + 1;
-        Some((index, self.end().wrapping_add_signed(displacement.into())))
+        Some((index, self.end_address().wrapping_add_signed(displacement.into())))
     }
 
     /// The condition and target of this instruction, if it is a direct jump.
     #[inline]
-    pub fn jump(&self) -> Option<Jump> {
+    pub fn direct_jump(&self) -> Option<DirectJump> {
         // These prefixes are hints.
         let hints = self
             .bytes
@@ -236,20 +236,20 @@ impl Instruction {
             [0xe9, a, b, c, d] => (None, i32::from_le_bytes([a, b, c, d])),
             _ => return None,
         };
-        Some(Jump {
+        Some(DirectJump {
             condition,
-            target: self.end().wrapping_add_signed(distance.into()),
+            target: self.end_address().wrapping_add_signed(distance.into()),
         })
     }
 
     /// Whether this instruction jumps to a computed address.
     pub fn is_indirect_jump(&self) -> bool {
-        self.decoded.opcode() == Opcode::JMP && self.jump().is_none()
+        self.decoded.opcode() == Opcode::JMP && self.direct_jump().is_none()
     }
 
     /// Whether this instruction calls a function through a register, and so may call back into the program.
     pub fn is_indirect_call(&self) -> bool {
-        self.decoded.opcode() == Opcode::CALL && self.bytes[0] != 0xe8 && self.relative_operand().is_none()
+        self.decoded.opcode() == Opcode::CALL && self.bytes[0] != 0xe8 && self.rip_relative_operand().is_none()
     }
 
     /// Whether execution can continue from this instruction to the next one.
@@ -261,23 +261,23 @@ impl Instruction {
     }
 
     /// Whether this instruction may be part of a loop that only waits for another thread: it neither writes memory nor counts.
-    pub fn may_poll(&self) -> bool {
+    pub fn can_be_in_polling_loop(&self) -> bool {
         use Opcode::*;
         match self.decoded.opcode() {
             CMP | TEST | BT | NOP => true,
             MOV | MOVZX | MOVSX | MOVSXD | LEA | AND | OR | XOR | SHR => !self.decoded.operand(0).is_memory(),
-            _ => self.jump().is_some(),
+            _ => self.direct_jump().is_some(),
         }
     }
 
     /// Whether this instruction is a no-op, like the padding before the target of a jump.
     pub fn is_padding(&self) -> bool {
-        self.decoded.opcode() == Opcode::NOP && self.bytes != PAUSE
+        self.decoded.opcode() == Opcode::NOP && self.bytes != PAUSE_INSTRUCTION_BYTES
     }
 
     /// Whether this instruction can move to a stub. The unwinder must find a call at its original address, and some jumps have no long
     /// form.
-    pub fn is_movable(&self) -> bool {
+    pub fn can_move_to_stub(&self) -> bool {
         use Opcode::*;
         !matches!(
             self.decoded.opcode(),

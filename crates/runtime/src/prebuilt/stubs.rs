@@ -1,97 +1,105 @@
 //! Generates the machine code of the stub for a window (a sequence of replaced instructions), and of the jump to that stub.
 
-use super::instruction::{Hook, Instruction};
-use super::windows::{JUMP_SIZE, Window};
+use super::instruction::{DecodedInstruction, InstructionHook};
+use super::windows::{InstructionPatchWindow, JUMP_SIZE};
 use alloc::vec::Vec;
 
-/// The distance from the return address of a stub's call to its [`Hook`]. The hooked instruction follows that.
-pub const HOOK_OFFSET: u64 = 2;
+/// The distance in bytes from the return address of a stub's call into the runtime to the [`InstructionHook`] that is embedded in the stub. The hooked
+/// instruction follows the hook.
+pub const HOOK_OFFSET_FROM_RETURN: u64 = 2;
 /// `lea rsp, [rsp - 128]`, and the start of `call [rip + distance]`. The callee's return frees the red zone.
-const CALL: [u8; 7] = [0x48, 0x8d, 0x64, 0x24, 0x80, 0xff, 0x15];
-const JUMP: u8 = 0xe9;
-const SHORT_JUMP: u8 = 0xeb;
-const BREAKPOINT: u8 = 0xcc;
+const HOOK_CALL_CODE: [u8; 7] = [0x48, 0x8d, 0x64, 0x24, 0x80, 0xff, 0x15];
+const JMP_OPCODE: u8 = 0xe9;
+const SHORT_JMP_OPCODE: u8 = 0xeb;
+const INT3_OPCODE: u8 = 0xcc;
 
-/// Code that is being written at a known address.
-struct Code {
+/// A buffer of machine code that is being generated for a known address.
+struct StubCodeBuffer {
     start: u64,
     bytes: Vec<u8>,
 }
 
-impl Code {
+impl StubCodeBuffer {
     /// Appends an instruction that ends with the distance to its target.
-    fn put_relative(&mut self, opcode: &[u8], target: u64) -> Option<()> {
+    fn emit_relative_branch(&mut self, opcode: &[u8], target: u64) -> Option<()> {
         self.bytes.extend(opcode.iter().chain(&[0; 4]));
-        self.set_distance(self.bytes.len() - 4, target)
+        self.set_displacement(self.bytes.len() - 4, target)
     }
 
     /// Sets the displacement at this byte index, which belongs to the last instruction written, so that it leads to `target`.
-    fn set_distance(&mut self, index: usize, target: u64) -> Option<()> {
+    fn set_displacement(&mut self, index: usize, target: u64) -> Option<()> {
         let distance = i32::try_from(target.wrapping_sub(self.start + self.bytes.len() as u64) as i64).ok()?;
         self.bytes[index..index + 4].copy_from_slice(&distance.to_le_bytes());
         Some(())
     }
 
-    fn put_hook(&mut self, hook: Hook, entry: u64) -> Option<()> {
-        self.put_relative(&CALL, entry)?;
-        self.bytes.extend([SHORT_JUMP, size_of::<Hook>() as u8]);
+    fn emit_hook_call(&mut self, hook: InstructionHook, entry: u64) -> Option<()> {
+        self.emit_relative_branch(&HOOK_CALL_CODE, entry)?;
+        self.bytes
+            .extend([SHORT_JMP_OPCODE, size_of::<InstructionHook>() as u8]);
         let at = self.bytes.len();
-        self.bytes.resize(at + size_of::<Hook>(), 0);
+        self.bytes.resize(at + size_of::<InstructionHook>(), 0);
         // SAFETY: the room that was just made.
-        unsafe { self.bytes.as_mut_ptr().add(at).cast::<Hook>().write_unaligned(hook) };
+        unsafe {
+            self.bytes
+                .as_mut_ptr()
+                .add(at)
+                .cast::<InstructionHook>()
+                .write_unaligned(hook)
+        };
         Some(())
     }
 
-    fn put_moved(&mut self, instruction: &Instruction) -> Option<()> {
-        if let Some(jump) = instruction.jump() {
+    fn emit_relocated_instruction(&mut self, instruction: &DecodedInstruction) -> Option<()> {
+        if let Some(jump) = instruction.direct_jump() {
             return match jump.condition {
-                Some(condition) => self.put_relative(&[0x0f, 0x80 | condition], jump.target),
-                None => self.put_relative(&[JUMP], jump.target),
+                Some(condition) => self.emit_relative_branch(&[0x0f, 0x80 | condition], jump.target),
+                None => self.emit_relative_branch(&[JMP_OPCODE], jump.target),
             };
         }
         let at = self.bytes.len();
         self.bytes.extend(instruction.bytes);
         instruction
-            .relative_operand()
-            .map_or(Some(()), |(index, target)| self.set_distance(at + index, target))
+            .rip_relative_operand()
+            .map_or(Some(()), |(index, target)| self.set_displacement(at + index, target))
     }
 }
 
-/// The maximum size in bytes of the window's stub.
-pub fn max_size(window: &Window) -> u64 {
-    let hook = CALL.len() + 4 + HOOK_OFFSET as usize + size_of::<Hook>();
-    let size = |(instruction, hooks): (Instruction, [Option<Hook>; 2])| {
+/// The maximum size in bytes of the stub that runs the hooks and the replaced instructions of `window`.
+pub fn max_stub_bytes(window: &InstructionPatchWindow) -> u64 {
+    let hook = HOOK_CALL_CODE.len() + 4 + HOOK_OFFSET_FROM_RETURN as usize + size_of::<InstructionHook>();
+    let size = |(instruction, hooks): (DecodedInstruction, [Option<InstructionHook>; 2])| {
         instruction.bytes.len() + 4 + hook * hooks.iter().flatten().count()
     };
-    window.steps().map(size).sum::<usize>() as u64 + JUMP_SIZE
+    window.instructions_with_hooks().map(size).sum::<usize>() as u64 + JUMP_SIZE
 }
 
-/// The code of the window's stub, to be placed at `start`. It calls the address stored at `entry`. `None` if a displacement exceeds 32
-/// bits.
-pub fn stub(window: &Window, start: u64, entry: u64) -> Option<Vec<u8>> {
-    let mut code = Code {
+/// The machine code of the stub that runs the hooks and the replaced instructions of `window`, to be placed at `start`. The stub calls the
+/// address stored at `entry`. `None` if a displacement exceeds 32 bits.
+pub fn generate_stub(window: &InstructionPatchWindow, start: u64, entry: u64) -> Option<Vec<u8>> {
+    let mut code = StubCodeBuffer {
         start,
         bytes: Vec::new(),
     };
-    for (instruction, hooks) in window.steps() {
+    for (instruction, hooks) in window.instructions_with_hooks() {
         hooks
             .into_iter()
             .flatten()
-            .try_for_each(|hook| code.put_hook(hook, entry))?;
-        code.put_moved(&instruction)?;
+            .try_for_each(|hook| code.emit_hook_call(hook, entry))?;
+        code.emit_relocated_instruction(&instruction)?;
     }
-    code.put_relative(&[JUMP], window.code.end)?;
+    code.emit_relative_branch(&[JMP_OPCODE], window.code.end)?;
     Some(code.bytes)
 }
 
 /// The bytes that replace the window's instructions: a jump to `stub`, padded with breakpoints.
-pub fn jump(window: &Window, stub: u64) -> Option<Vec<u8>> {
-    let mut code = Code {
+pub fn encode_jump_to_stub(window: &InstructionPatchWindow, stub: u64) -> Option<Vec<u8>> {
+    let mut code = StubCodeBuffer {
         start: window.code.start,
         bytes: Vec::new(),
     };
-    code.put_relative(&[JUMP], stub)?;
+    code.emit_relative_branch(&[JMP_OPCODE], stub)?;
     code.bytes
-        .resize((window.code.end - window.code.start) as usize, BREAKPOINT);
+        .resize((window.code.end - window.code.start) as usize, INT3_OPCODE);
     Some(code.bytes)
 }

@@ -1,7 +1,7 @@
 //! Checks that the calls of the loaded files reach the runtime.
 
 use crate::base::bytes::c_string;
-use crate::base::exported::{FAMILIES, exports};
+use crate::base::exported::{SYNC_FUNCTION_PREFIXES, exports};
 use crate::base::{images, report};
 use crate::intercept::{
     barrier, c11, clocks, condition, fork, futex, loader, maps, mutex, once, poll, read_write, rwlock, semaphore,
@@ -25,35 +25,35 @@ pub fn libraries(images: &[images::Image]) {
 /// Refuses to run the program unless its calls reach the runtime's interceptors and all its imported synchronisation functions are
 /// modelled.
 pub fn self_check(images: &[images::Image]) {
-    for &(name, own) in REPRESENTATIVES {
+    for &(name, own) in INTERCEPTION_CHECK_FUNCTIONS {
         let seen = crate::base::real::look_up(libc::RTLD_DEFAULT, name);
         if seen != own as usize && seen != 0 {
-            unmodelled(&name.to_string_lossy(), "does not reach the runtime");
+            refuse_unmodelled_call(&name.to_string_lossy(), "does not reach the runtime");
         }
     }
     for image in images {
-        crate::detect::dead_frame::note_imports(&image.imports);
+        crate::detect::dead_frame::detect_fiber_imports(&image.imports);
         for &name in &image.defines {
             if name == "malloc" {
                 crate::memory::heap::brings_its_own();
             } else if name.starts_with("pthread_") {
-                unmodelled(
+                refuse_unmodelled_call(
                     name,
                     "is defined by the program itself, so that its calls do not reach the runtime",
                 );
             }
         }
         for &import in &image.imports {
-            let synchronises = FAMILIES.iter().any(|f| import.starts_with(f));
-            if synchronises && !knows(import) && is_libc(import) {
-                unmodelled(import, "is not modelled");
+            let synchronises = SYNC_FUNCTION_PREFIXES.iter().any(|f| import.starts_with(f));
+            if synchronises && !is_supported_function(import) && is_defined_by_libc(import) {
+                refuse_unmodelled_call(import, "is not modelled");
             }
         }
     }
 }
 
 /// Whether this symbol is defined by the C library, and is not a function of the program with a similar prefix.
-fn is_libc(name: &str) -> bool {
+fn is_defined_by_libc(name: &str) -> bool {
     let Ok(name) = alloc::ffi::CString::new(name) else {
         return false;
     };
@@ -71,13 +71,13 @@ fn is_libc(name: &str) -> bool {
             .is_some_and(|f| f.starts_with(b"libc.so"))
 }
 
-fn unmodelled(call: &str, why: &str) -> ! {
+fn refuse_unmodelled_call(call: &str, why: &str) -> ! {
     report::write(&Record::Notice(Notice::NotInterposed { call: call.into() }));
     refuse(&format!("{call} {why}; the program cannot be run under control"))
 }
 
 /// Functions whose names look like synchronisation functions (`pthread_`, `sem_` and so on), but which need no model.
-const HARMLESS: &[&str] = &[
+const FUNCTIONS_NEEDING_NO_MODEL: &[&str] = &[
     "pthread_self",
     "pthread_equal",
     "pthread_gettid_np",
@@ -111,7 +111,7 @@ const HARMLESS: &[&str] = &[
     "pthread_kill_other_threads_np",
 ];
 
-const HARMLESS_PREFIXES: &[&str] = &[
+const PREFIXES_NEEDING_NO_MODEL: &[&str] = &[
     "pthread_attr_",
     "pthread_mutexattr_",
     "pthread_condattr_",
@@ -120,12 +120,14 @@ const HARMLESS_PREFIXES: &[&str] = &[
 ];
 
 /// Whether a synchronising function is modelled or needs no model.
-pub fn knows(name: &str) -> bool {
-    HARMLESS.contains(&name) || HARMLESS_PREFIXES.iter().any(|p| name.starts_with(p)) || exports(name)
+pub fn is_supported_function(name: &str) -> bool {
+    FUNCTIONS_NEEDING_NO_MODEL.contains(&name)
+        || PREFIXES_NEEDING_NO_MODEL.iter().any(|p| name.starts_with(p))
+        || exports(name)
 }
 
 /// One intercepted function of each family, with the runtime's definition, to check that calls reach the runtime.
-pub const REPRESENTATIVES: &[(&CStr, *const c_void)] = &[
+pub const INTERCEPTION_CHECK_FUNCTIONS: &[(&CStr, *const c_void)] = &[
     (c"pthread_create", threads::pthread_create as *const c_void),
     (c"pthread_mutex_lock", mutex::pthread_mutex_lock as *const c_void),
     (c"pthread_cond_wait", condition::pthread_cond_wait as *const c_void),

@@ -1,4 +1,7 @@
 //! Delivers the cancellation of a thread.
+//!
+//! A thread is cancelled only while it holds the scheduler token, even with asynchronous cancellation. The C library's signal would make it
+//! run beside the token's holder.
 
 use crate::base::real::real;
 use crate::thread::Thread;

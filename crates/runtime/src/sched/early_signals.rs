@@ -13,14 +13,15 @@ use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
 /// The maximum number of timers that expire early in one run.
-const MAX_PLACES: usize = 64;
-/// A timer with more time left than this is taken for a watchdog, and never expires early. Nor does any once the run has skipped this much.
-const NEAR_NS: u64 = 2_000_000_000;
+const MAX_EARLY_TIMER_EXPIRIES: usize = 64;
+/// A timer with more nanoseconds left than this is taken for a watchdog, and never expires early. No timer does once the run has skipped
+/// this much time.
+const MAX_EARLY_EXPIRY_NS: u64 = 2_000_000_000;
 
 /// The pairs of a thread and an object's address at which a timer has already expired early.
-static PLACES: Held<Vec<(ThreadId, u64)>> = Held::new(Vec::new());
+static EARLY_EXPIRY_POINTS: Held<Vec<(ThreadId, u64)>> = Held::new(Vec::new());
 
-/// Whether the plan asks for early signals.
+/// Whether the plan asks for timers to expire early and for signals to be delivered inside critical sections, and a signal may come at all.
 #[inline]
 pub fn is_on() -> bool {
     signals::may_come() && settings::plan().is_some_and(|plan| plan.extension.fourth.has_early_signals)
@@ -28,21 +29,26 @@ pub fn is_on() -> bool {
 
 /// Whether a timer's signal could arrive while other threads run.
 pub fn has_near_timer() -> bool {
-    signals::may_come() && timers::signal_deadline().saturating_sub(clock::now()) <= NEAR_NS
+    signals::may_come() && timers::signal_deadline().saturating_sub(clock::now()) <= MAX_EARLY_EXPIRY_NS
 }
 
-/// Makes the nearest timer expire now, unless one already has for this thread and object. The skipped time counts as a stall.
+/// Makes the nearest timer expire now, unless one already has for this thread and object. The skipped time counts against the run's limit
+/// on how long threads may be stalled.
 #[cold]
 pub fn expire_timer(t: &Thread, object: u64) {
     let (stalls, place) = (&scheduler().stalls, (t.id, object));
     let early = timers::signal_deadline().saturating_sub(clock::now());
-    let left = NEAR_NS
+    let left = MAX_EARLY_EXPIRY_NS
         .saturating_sub(stalls.skipped.get())
         .min(stalls.left().unwrap_or(u64::MAX));
-    if early > left || clock::is_real() || PLACES.borrow().len() == MAX_PLACES || PLACES.borrow().contains(&place) {
+    if early > left
+        || clock::is_real()
+        || EARLY_EXPIRY_POINTS.borrow().len() == MAX_EARLY_TIMER_EXPIRIES
+        || EARLY_EXPIRY_POINTS.borrow().contains(&place)
+    {
         return;
     }
-    PLACES.borrow_mut().push(place);
+    EARLY_EXPIRY_POINTS.borrow_mut().push(place);
     stalls.skipped.update(|old| old + early);
     scheduler().hurry(timers::signal_deadline());
     signals::collect();

@@ -13,31 +13,31 @@ use deadheat_model::ThreadId;
 use deadheat_wire::record::{LongTimeout, Record};
 
 /// The idle time from which a timeout counts as long: one second, less the time that a thread works between reading the clock and waiting.
-const LONG_NS: u64 = 990_000_000;
+const MIN_LONG_TIMEOUT_NS: u64 = 990_000_000;
 
 /// The latest signals of condition variables and futexes that woke no thread, as (address, signaller), indexed by a hash of the address.
-static MISSED: Shared<[Cell<(u64, ThreadId)>; 64]> = Shared([const { Cell::new((0, ThreadId::MAIN)) }; 64]);
+static MISSED_WAKE_UPS: Shared<[Cell<(u64, ThreadId)>; 64]> = Shared([const { Cell::new((0, ThreadId::MAIN)) }; 64]);
 /// Whether a long timeout has already been recorded: at index 0 one without a missed signal, at index 1 one with.
-static IS_RECORDED: Shared<[Cell<bool>; 2]> = Shared([const { Cell::new(false) }; 2]);
+static IS_LONG_TIMEOUT_RECORDED: Shared<[Cell<bool>; 2]> = Shared([const { Cell::new(false) }; 2]);
 
-fn slot(address: u64) -> &'static Cell<(u64, ThreadId)> {
-    &MISSED[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - MISSED.len().ilog2())) as usize]
+fn missed_wake_up_slot(address: u64) -> &'static Cell<(u64, ThreadId)> {
+    &MISSED_WAKE_UPS[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - MISSED_WAKE_UPS.len().ilog2())) as usize]
 }
 
 /// Notes that the thread has signalled the condition variable or futex at this address while no thread was waiting.
-pub fn signal_missed(t: &Thread, address: u64) {
+pub fn note_signal_without_waiter(t: &Thread, address: u64) {
     if table::live() > 1 {
-        slot(address).set((address, t.id));
+        missed_wake_up_slot(address).set((address, t.id));
     }
 }
 
 /// Forgets a missed signal at this address when a wait there ends, since the waiter can now see whatever that signal announced.
-pub fn wait_ended(address: u64) {
-    slot(address).update(|missed| if missed.0 == address { (0, missed.1) } else { missed });
+pub fn forget_missed_signal(address: u64) {
+    missed_wake_up_slot(address).update(|missed| if missed.0 == address { (0, missed.1) } else { missed });
 }
 
 /// Whether the program is idle by its own choice: the main thread sleeps, or joins a thread that does.
-fn is_sleeping() -> bool {
+fn is_main_thread_sleeping() -> bool {
     let joined = |t: &&'static Thread| match t.wait.get() {
         Wait::Join(other) => table::thread(other),
         _ => None,
@@ -50,7 +50,7 @@ fn is_sleeping() -> bool {
 /// to end as a deadlock instead.
 pub fn ends_run(deadline: u64) -> bool {
     let idle_ns = deadline.saturating_sub(clock::now());
-    if idle_ns < LONG_NS || is_sleeping() {
+    if idle_ns < MIN_LONG_TIMEOUT_NS || is_main_thread_sleeping() {
         return false;
     }
     let times_out =
@@ -59,11 +59,11 @@ pub fn ends_run(deadline: u64) -> bool {
         return false;
     };
     let address = sleeper.wait.get().address();
-    let (signalled, signaller) = slot(address).get();
+    let (signalled, signaller) = missed_wake_up_slot(address).get();
     let has_missed_signal = signalled == address && address != 0 && signaller != sleeper.id;
     let ends_run =
         has_missed_signal && settings::plan().is_some_and(|plan| plan.extension.fourth.ends_at_missed_signal);
-    if !IS_RECORDED[usize::from(has_missed_signal)].replace(true) {
+    if !IS_LONG_TIMEOUT_RECORDED[usize::from(has_missed_signal)].replace(true) {
         report::write(&Record::LongTimeout(LongTimeout {
             thread: sleeper.id,
             idle_ns,

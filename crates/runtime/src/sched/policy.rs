@@ -6,7 +6,7 @@ use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters,
 use deadheat_wire::plan::{Mode, Plan, Policy, Side};
 
 /// Whether the plan's policy follows a recorded schedule, of which each process has its own.
-pub fn is_recorded(plan: &Plan) -> bool {
+pub fn follows_recorded_schedule(plan: &Plan) -> bool {
     match &plan.policy {
         Policy::Replay { .. } | Policy::Deviations { .. } => true,
         Policy::Search(search) => !search.prefixes.is_empty(),
@@ -16,16 +16,16 @@ pub fn is_recorded(plan: &Plan) -> bool {
 
 /// The policy of a child process whose first thread is `first`. `None` if the child continues with its parent's policy.
 pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
-    let plan = plan().filter(|plan| is_recorded(plan) || matches!(plan.policy, Policy::Search(_)))?;
-    Some(policy(plan, first))
+    let plan = plan().filter(|plan| follows_recorded_schedule(plan) || matches!(plan.policy, Policy::Search(_)))?;
+    Some(create_policy(plan, first))
 }
 
 /// Creates the plan's scheduling policy for this process. `first` is the thread that holds the scheduler token.
-pub fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
-    policy_of(plan, &plan.policy, first)
+pub fn create_policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
+    instantiate_policy(plan, &plan.policy, first)
 }
 
-fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
+fn instantiate_policy(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
     let own = crate::os::family::name();
     let pair = match &plan.mode {
         Mode::Confirm(targets) => RacingPair::new(targets.first.clone(), targets.second.clone()),
@@ -35,12 +35,15 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
         Policy::Search(search) => {
             let prefix = search.prefixes.iter().find(|(process, _)| *process == own);
             let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
-            crate::sched::search::start(search.reversals.frames, plan.extension.third.has_try_lock_edges);
-            let base = policy_of(plan, &search.base.clone().into(), first);
+            crate::sched::search::configure_edge_search(
+                search.reversals.frames,
+                plan.extension.third.has_try_lock_edges,
+            );
+            let base = instantiate_policy(plan, &search.base.clone().into(), first);
             let third = &plan.extension.third;
-            let search = Search::new(first, prefix, &search.reversals).with_fork_edges(third.has_fork_edges);
-            let search = search.with_try_lock_edges(third.has_try_lock_edges);
-            return base.searching(search.with_only_call_edges(third.schedules_calls));
+            let search = Search::new(first, prefix, &search.reversals).with_fork_unlock_conflicts(third.has_fork_edges);
+            let search = search.with_try_lock_conflicts(third.has_try_lock_edges);
+            return base.searching(search.with_only_libc_call_conflicts(third.schedules_calls));
         }
         Policy::Fifo | Policy::Delayed { .. } | Policy::Abreast => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },

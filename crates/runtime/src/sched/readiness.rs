@@ -25,7 +25,7 @@ pub fn until_ready(t: &Thread, fd: i32, events: i16) -> Gate {
     if ready(fd, events) || nonblocking(fd) {
         return Gate::Open;
     }
-    let deadline = socket_deadline(fd, events);
+    let deadline = socket_timeout_deadline(fd, events);
     loop {
         t.descriptors.borrow_mut().clear();
         t.descriptors.borrow_mut().push(libc::pollfd { fd, events, revents: 0 });
@@ -43,8 +43,9 @@ pub fn until_ready(t: &Thread, fd: i32, events: i16) -> Gate {
     }
 }
 
-/// `SO_RCVTIMEO` or `SO_SNDTIMEO` as a deadline.
-fn socket_deadline(fd: i32, events: i16) -> u64 {
+/// The virtual time at which a wait on this socket times out according to its `SO_RCVTIMEO` or `SO_SNDTIMEO`, or `NEVER` if it has no
+/// timeout.
+fn socket_timeout_deadline(fd: i32, events: i16) -> u64 {
     let option = if events == libc::POLLIN {
         libc::SO_RCVTIMEO
     } else {

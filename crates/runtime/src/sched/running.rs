@@ -9,15 +9,16 @@ use deadheat_model::ThreadId;
 #[inline(always)]
 pub fn me() -> Option<&'static Thread> {
     let t = me_with_locks()?;
-    events::settle_loads();
+    events::flush_batched_atomics();
     Some(t)
 }
 
-/// Like [`me`], but brings only the thread's held locks up to date. For callers that do not depend on the number of scheduling points.
+/// Returns the calling thread's record like [`me`], but accounts only for the lock operations that it made on a fast path, not for its
+/// atomic loads. For callers that do not depend on the number of scheduling points.
 #[inline(always)]
 pub fn me_with_locks() -> Option<&'static Thread> {
     let t = me_unsettled()?;
-    events::settle_locks(t);
+    events::flush_lock_journal(t);
     Some(t)
 }
 

@@ -7,15 +7,16 @@ use super::rows::Rows;
 use crate::base::held::Held;
 use crate::base::settings;
 use crate::site::patch;
-use crate::site::selection::synchronises_with;
+use crate::site::selection::is_needed_for_synchronisation;
 use crate::site::{Module, executable_tables, handler, layout_version};
 use alloc::string::String;
 use deadheat_wire::server::Patches;
 
-/// What the fork server has patched in the executable: the kind of patches, the sites that have stubs, and the index of the NOP table.
-static PATCHED: Held<Option<(Patches, patch::Stubs, Rows)>> = Held::new(None);
+/// What the fork server has patched in the executable in advance: the kind of patches, the instrumented sites that have stubs, and the
+/// index of the table that lists the sites' NOPs.
+static SERVER_APPLIED_PATCHES: Held<Option<(Patches, patch::Stubs, Rows)>> = Held::new(None);
 
-/// Patches the executable. Returns false if some of it failed, which only a run can report.
+/// Patches the executable in the fork server, before any run is forked. Returns false if some of it failed, which only a run can report.
 pub fn patch(patches: Patches) -> bool {
     let tables = executable_tables();
     if layout_version::objection(tables).is_some() {
@@ -23,7 +24,7 @@ pub fn patch(patches: Patches) -> bool {
     }
     let module = Module::new(0, String::new(), 0, tables.own, false).with(tables, handler::entry());
     let sites = |follows_unseen: bool, is_weak: bool| {
-        let is_on = |kind| synchronises_with(kind, || follows_unseen, || is_weak);
+        let is_on = |kind| is_needed_for_synchronisation(kind, || follows_unseen, || is_weak);
         patch::sites(&module, |_, kind| is_on(kind).then_some(false))
     };
     let mut outcome = match patches {
@@ -33,13 +34,14 @@ pub fn patch(patches: Patches) -> bool {
         Patches::WithUnseenCode => sites(true, false),
         Patches::WithStaleReads => sites(true, true),
     };
-    *PATCHED.borrow_mut() = Some((patches, outcome.take_stubs(), Rows::of(&module)));
+    *SERVER_APPLIED_PATCHES.borrow_mut() = Some((patches, outcome.take_stubs(), Rows::of(&module)));
     outcome.skipped == 0
 }
 
-/// Hands the stubs to the first module of a run, which is the executable. Returns whether a server has patched it.
-pub(super) fn take_over(module: &mut Module) -> bool {
-    let Some((patches, stubs, rows)) = PATCHED.borrow_mut().take() else {
+/// Hands the stubs that the fork server made in advance to the first module of a run, which is the executable. Returns whether a server has
+/// patched it.
+pub(super) fn adopt_fork_server_code_patches(module: &mut Module) -> bool {
+    let Some((patches, stubs, rows)) = SERVER_APPLIED_PATCHES.borrow_mut().take() else {
         return false;
     };
     if module.number != 0 || settings::plan().map(Patches::of) != Some(patches) {

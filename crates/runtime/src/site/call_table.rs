@@ -15,9 +15,9 @@ pub const PER_BACK_EDGE: i64 = 8;
 pub struct CallSite {
     pub site: Site,
     pub on: bool,
-    /// In a run that measures functions: the number of the function that this call enters or lies in.
+    /// In a run that profiles which functions run concurrently: the number of the function that this call enters or lies in.
     pub function: Cell<Option<u32>>,
-    /// In a run that measures functions: a bit set of the threads that executed this call. See [`reached`].
+    /// In a run that profiles which functions run concurrently: a bit set of the threads that executed this call. [`reached`] reports it.
     pub threads: Cell<u64>,
 }
 
@@ -28,39 +28,41 @@ pub struct Image {
 }
 
 /// The number of slots in the cache of call site look-ups.
-const CACHE: usize = 4096;
+const CALL_SITE_CACHE_SLOTS: usize = 4096;
 
-pub struct Calls {
+pub struct TsanCallSiteTable {
     pub images: Vec<Image>,
     pub sites: HashMap<u64, &'static CallSite, FixedState>,
 }
 
-/// The address of a call, and its site.
-type Slot = Cell<(u64, Option<&'static CallSite>)>;
+/// An entry in the cache of call site look-ups: the address of a call to ThreadSanitizer's interface, and the description of that call
+/// site.
+type CallSiteCacheEntry = Cell<(u64, Option<&'static CallSite>)>;
 
 /// A direct-mapped cache of the call sites that were looked up last, indexed by a hash of their address.
-static LOOKED_UP: Shared<[Slot; CACHE]> = Shared([const { Cell::new((0, None)) }; CACHE]);
+static CALL_SITE_CACHE: Shared<[CallSiteCacheEntry; CALL_SITE_CACHE_SLOTS]> =
+    Shared([const { Cell::new((0, None)) }; CALL_SITE_CACHE_SLOTS]);
 
-pub static CALLS: Held<Calls> = Held::new(Calls {
+pub static CALLS: Held<TsanCallSiteTable> = Held::new(TsanCallSiteTable {
     images: Vec::new(),
     sites: HashMap::with_hasher(FixedState),
 });
 
 #[inline(always)]
-pub fn slot(address: u64) -> &'static Slot {
-    &LOOKED_UP[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % CACHE]
+pub fn slot(address: u64) -> &'static CallSiteCacheEntry {
+    &CALL_SITE_CACHE[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % CALL_SITE_CACHE_SLOTS]
 }
 
-/// Forgets the sites in these ranges, which were unloaded.
-pub fn forget(gone: &[Range<u64>]) {
+/// Forgets the call sites in these address ranges, whose code was unloaded.
+pub fn forget_unloaded_call_sites(gone: &[Range<u64>]) {
     let calls = &mut *CALLS.borrow_mut();
     let is_gone = |address: u64| gone.iter().any(|range| range.contains(&address));
     calls.images.retain(|image| !is_gone(image.addresses.start));
     calls.sites.retain(|&address, _| !is_gone(address));
-    LOOKED_UP.iter().for_each(|slot| slot.set((0, None)));
+    CALL_SITE_CACHE.iter().for_each(|slot| slot.set((0, None)));
 }
 
-/// The site at this address, if a call was made from there.
+/// The instrumented site at this address, if ThreadSanitizer's interface was called from there.
 pub fn known(address: u64) -> Option<Site> {
     CALLS.borrow().sites.get(&address).map(|known| known.site)
 }

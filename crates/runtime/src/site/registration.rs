@@ -1,6 +1,6 @@
-//! Registers modules, and enables the sites that the plan needs.
+//! Registers loaded modules, and enables the sites (patchable instrumentation points) that the run's plan needs.
 
-use crate::site::machine_sites::watch_machine_accesses;
+use crate::site::machine_sites::enable_volatile_access_sites;
 use crate::site::patch::{self, report_failures};
 use crate::site::selection::synchronises;
 use crate::site::{
@@ -13,7 +13,8 @@ use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_SIZE};
 use deadheat_wire::plan::{Mode, Stop, Targets};
 use deadheat_wire::record::Record;
 
-/// Registers a loaded module's site tables with the runtime, and enables the sites that the plan needs.
+/// Registers a loaded module's tables of sites (patchable instrumentation points) with the runtime, and enables the sites that the plan
+/// needs.
 ///
 /// # Safety
 /// `tables` describes sections of a loaded module that stays loaded.
@@ -22,17 +23,17 @@ pub unsafe extern "C" fn dh_register_module(tables: *const ModuleTables) {
     // A plain run is decided upon before any constructor runs, so it needs no modules.
     if crate::base::settings::mode().is_some() {
         // SAFETY: as the caller promises.
-        register(unsafe { &*tables });
+        register_module_tables(unsafe { &*tables });
         attach_all();
     }
 }
 
 /// Registers the executable, ahead of the libraries, whose constructors run before its own.
 pub fn register_executable() {
-    register(executable_tables());
+    register_module_tables(executable_tables());
 }
 
-fn register(tables: &ModuleTables) {
+fn register_module_tables(tables: &ModuleTables) {
     if let Some(objection) = layout_version::objection(tables) {
         layout_version::object_to(tables as *const ModuleTables as u64, &objection);
     }
@@ -45,16 +46,16 @@ fn register(tables: &ModuleTables) {
     {
         return;
     }
-    let flags = unit_flags(range(tables.units));
+    let flags = combined_compilation_unit_flags(range(tables.units));
     registry
         .has_assembly_accesses
         .update(|old| old | (flags & UNIT_ASSEMBLY_ACCESSES != 0));
     if let Some(module) = Module::named(tables.own, false) {
-        if tables.has_unseen != 0 && !tables.unseen.is_null() && crate::detect::unseen::sets_traps() {
+        if tables.has_unseen != 0 && !tables.unseen.is_null() && crate::detect::unseen::may_set_code_traps() {
             // SAFETY: the module's block.
             for region in deadheat_wire::unseen::decode(unsafe { &*tables.unseen }).unwrap_or_default() {
                 let loaded = region.ranges.iter().map(|r| r.start + module.bias..r.end + module.bias);
-                crate::detect::unseen::add(traps::Region::new(region.name, loaded));
+                crate::detect::unseen::add_uninstrumented_region(traps::UninstrumentedRegion::new(region.name, loaded));
             }
         }
         registry
@@ -65,7 +66,7 @@ fn register(tables: &ModuleTables) {
 }
 
 /// The union of the flags of the compilation units whose table rows lie in this address range.
-fn unit_flags(units: Range<u64>) -> u32 {
+fn combined_compilation_unit_flags(units: Range<u64>) -> u32 {
     if units.is_empty() {
         return 0;
     }
@@ -78,8 +79,8 @@ fn unit_flags(units: Range<u64>) -> u32 {
         .fold(0, |all, row| all | flags(row))
 }
 
-/// Registers the file that holds the address `own` as a module whose sites are ThreadSanitizer calls, and returns its number. `budget` is
-/// the word that all such calls count down.
+/// Registers the file that holds the address `own` as a module that is instrumented with ThreadSanitizer calls, and returns its number.
+/// `budget` is the counter that all such calls decrement until the thread is preempted.
 pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
     let module = Module::named(own, true)?;
     let number = module.number;
@@ -88,11 +89,12 @@ pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
     Some(number)
 }
 
-/// For the site of a call: `None` if the plan does not enable it, and otherwise whether it is a target.
+/// For an instrumented call: `None` if the plan does not enable its check, and otherwise whether it is a target, a statement that the run
+/// is directed at.
 pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     match crate::base::settings::mode()? {
-        Mode::Confirm(targets) => wanted(targets, id, kind),
-        Mode::Schedule => is_scheduled(kind).then_some(false),
+        Mode::Confirm(targets) => is_target_if_enabled(targets, id, kind),
+        Mode::Schedule => is_enabled_in_schedule_mode(kind).then_some(false),
         Mode::Functions => synchronises(kind).then_some(false),
         Mode::Granules { .. }
         | Mode::Statements { .. }
@@ -107,14 +109,15 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     }
 }
 
-/// Whether a run of `Mode::Schedule` enables sites of this kind. One that measures concurrency coverage enables plain accesses too.
-fn is_scheduled(kind: SiteKind) -> bool {
+/// Whether a run of `Mode::Schedule` enables the instrumentation of this kind of statement. A run that measures concurrency coverage
+/// enables plain accesses too.
+fn is_enabled_in_schedule_mode(kind: SiteKind) -> bool {
     let is_plain = matches!(kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite);
     synchronises(kind) || is_plain && crate::detect::contention::is_on()
 }
 
-/// Enables what the plan needs in every module where that has not been done yet. Called at start-up once the plan is read, and for modules
-/// that are loaded later.
+/// Enables the instrumentation that the plan needs in every module where that has not been done yet. Called at start-up once the plan is
+/// read, and for modules that are loaded later.
 pub fn attach_all() {
     let Some(mode) = crate::base::settings::mode() else {
         return;
@@ -123,7 +126,7 @@ pub fn attach_all() {
     for module in &mut *registry.modules.borrow_mut() {
         if !module.attached {
             module.attached = true;
-            attach(module, mode);
+            patch_module_for_mode(module, mode);
         }
     }
     if registry.has_assembly_accesses.get()
@@ -133,7 +136,7 @@ pub fn attach_all() {
             .iter()
             .any(|module| module.has_machine_accesses)
     {
-        watch_machine_accesses();
+        enable_volatile_access_sites();
     }
 }
 
@@ -146,16 +149,16 @@ pub fn detach(gone: &[Range<u64>]) {
         }
         stays
     });
-    traps::forget(gone);
-    crate::site::call_table::forget(gone);
+    traps::forget_unloaded_regions(gone);
+    crate::site::call_table::forget_unloaded_call_sites(gone);
     crate::detect::functions::forget(gone);
 }
 
-fn attach(module: &mut Module, mode: &Mode) {
+fn patch_module_for_mode(module: &mut Module, mode: &Mode) {
     crate::base::report::write(&Record::Module(module.number, module.record()));
     let outcome = match mode {
-        _ if ahead::take_over(module) => match mode {
-            Mode::Confirm(targets) => patch_targets(module, targets),
+        _ if ahead::adopt_fork_server_code_patches(module) => match mode {
+            Mode::Confirm(targets) => enable_sites_for_targets(module, targets),
             _ => patch::Outcome::default(),
         },
         Mode::Granules { .. }
@@ -171,25 +174,25 @@ fn attach(module: &mut Module, mode: &Mode) {
             reached::attached(module);
             outcome
         }
-        Mode::Confirm(targets) => patch_targets(module, targets),
-        Mode::Schedule => patch::sites(module, |_, kind| is_scheduled(kind).then_some(false)),
+        Mode::Confirm(targets) => enable_sites_for_targets(module, targets),
+        Mode::Schedule => patch::sites(module, |_, kind| is_enabled_in_schedule_mode(kind).then_some(false)),
     };
     report_failures(&outcome);
     module.refill(REGISTRY.budget.get());
     crate::detect::check::module_added(module.context);
 }
 
-/// Switches on the targets of a plan that replaced one without targets.
-pub fn attach_targets() {
+/// Enables the instrumentation of the statements that the run is directed at, after a plan with such targets has replaced one without.
+pub fn enable_targets_of_new_plan() {
     if let Some(Mode::Confirm(targets)) = crate::base::settings::mode() {
         for module in &mut *REGISTRY.modules.borrow_mut() {
-            report_failures(&patch_targets(module, targets));
+            report_failures(&enable_sites_for_targets(module, targets));
         }
     }
 }
 
-/// Switches on the sites of a module that these targets want and that are not on yet.
-fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
+/// Enables those instrumentation sites of a module that a run directed at these target statements needs, and that are not enabled yet.
+fn enable_sites_for_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     let number = module.number;
     let named = targets.first.iter().chain(&targets.second);
     let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
@@ -227,23 +230,25 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     rows.sort_unstable();
     let mut outcome = patch::sites_in(module, rows.into_iter(), |index, kind| {
         let target = named.binary_search(&index).is_ok();
-        let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
+        let wanted = target || is_non_target_site_needed(targets, SiteId { module: number, index }, kind);
         (wanted && on.binary_search(&index).is_err()).then_some(target)
     });
     module.stubs.extend(outcome.take_stubs());
     outcome
 }
 
-/// `None` if a site is not enabled under these targets, and otherwise whether it is itself a target.
-fn wanted(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
+/// `None` if a run directed at these target statements does not enable this instrumentation site, and otherwise whether the site is itself
+/// a target.
+fn is_target_if_enabled(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
     if targets.first.contains(&id) || targets.second.contains(&id) {
         return Some(true);
     }
-    is_auxiliary(targets, id, kind).then_some(false)
+    is_non_target_site_needed(targets, id, kind).then_some(false)
 }
 
-/// Whether a site is switched on under these targets although it is not one of them.
-fn is_auxiliary(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
+/// Whether a run directed at these target statements enables this instrumentation site although it is not a target: it synchronises, or the
+/// plan stops threads there.
+fn is_non_target_site_needed(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
     let stops = |stop: &Stop| kind.is_access() && !kind.is_atomic() && stop.at.binary_search(&id).is_ok();
     targets.atomics && synchronises(kind) || targets.stop.as_ref().is_some_and(stops)
 }

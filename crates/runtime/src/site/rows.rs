@@ -1,13 +1,14 @@
-//! The rows of a module's table of NOPs, by site. A server makes this index once, so that its runs do not read the whole table.
+//! An index that finds the patchable NOPs of each site (instrumented statement) in a module's table of NOPs. A fork server makes it once,
+//! so that its runs do not read the whole table.
 
 use super::Module;
 use super::patch::relative;
 use alloc::vec::Vec;
 use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE};
 
-/// An index from each site of a module to its rows in the module's table of patchable NOPs.
+/// An index from each site (instrumented statement) of a module to its rows in the module's table of patchable NOPs.
 pub(super) struct Rows {
-    /// For each site, and for one past the last, where its rows begin in `numbers`.
+    /// For each site (instrumented statement), and for one past the last, the index in `numbers` at which its rows begin.
     starts: Vec<u32>,
     /// The row numbers in the table of NOPs, grouped by site.
     numbers: Vec<u32>,
@@ -40,7 +41,7 @@ impl Rows {
         }
     }
 
-    /// The addresses of a site's rows, ascending.
+    /// The addresses of the rows in the table of NOPs that belong to the instrumented statement with this index, ascending.
     pub fn of_site(&self, index: u32) -> impl Iterator<Item = u64> {
         let range = match self.starts.get(index as usize..index as usize + 2) {
             Some(&[start, end]) => start as usize..end as usize,

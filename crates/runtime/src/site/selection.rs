@@ -1,18 +1,24 @@
-//! Which sites every run enables.
+//! Decides which kinds of site (patchable instrumentation point) every run enables.
 
 use deadheat_model::SiteKind;
 
-/// Whether this run enables sites of this kind because happens-before tracking or the scheduler's liveness needs them.
+/// Whether this run enables the instrumentation of this kind of statement, because happens-before tracking or the scheduler's liveness
+/// needs it.
 pub fn synchronises(kind: SiteKind) -> bool {
-    synchronises_with(
+    is_needed_for_synchronisation(
         kind,
         crate::detect::unseen::is_followed,
         crate::detect::clocks::plans_stale_reads,
     )
 }
 
-/// Like `synchronises`, but the caller says whether the run tracks uninstrumented code and whether it has stale reads.
-pub fn synchronises_with(kind: SiteKind, follows_unseen: impl Fn() -> bool, is_weak: impl Fn() -> bool) -> bool {
+/// Whether a run enables the instrumentation of this kind of statement for synchronisation, like `synchronises`. Here the caller says
+/// whether the run tracks uninstrumented code and whether it has stale reads.
+pub fn is_needed_for_synchronisation(
+    kind: SiteKind,
+    follows_unseen: impl Fn() -> bool,
+    is_weak: impl Fn() -> bool,
+) -> bool {
     kind.is_atomic()
         || matches!(
             kind,

@@ -1,23 +1,29 @@
 //! Turns intercepted calls into events of the exhaustive search: locks, condition variables, futexes, threads and sleeps.
 
-use super::events::primitive;
-use super::locations::{Shape, Target};
-use super::state::{Access, Detail, Intent, Pending, State};
+use super::events::sync_primitive_access;
+use super::locations::{SyncLocationRef, SyncObjectRepresentation};
+use super::state::{AccessSideEffect, Intent, PendingEvent, PendingSyncAccess, ScriptedRunState};
 use crate::direct::thread_states::value;
 use crate::thread::Thread;
 use crate::thread::lock_words::{KIND, OWNER, WRITER};
 use crate::thread::wait::Wait;
 use deadheat_model::MemoryOrder::{Acquire, AcquireRelease, Relaxed, Release};
-use deadheat_model::execution::{self, Cut, Obstacle, Primitive, Role, Timing};
+use deadheat_model::execution::{
+    self, DporCallStackTreatment, EventExecutionTiming, LogTruncationReason, Obstacle, Primitive,
+};
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 
 /// The event of a thread that locks this POSIX mutex.
-pub fn lock(mutex: u64) -> Pending {
-    Pending::Access(primitive(Target::word(mutex, Shape::Mutex), Primitive::Lock, Acquire))
+pub fn mutex_lock_event(mutex: u64) -> PendingEvent {
+    PendingEvent::Access(sync_primitive_access(
+        SyncLocationRef::four_bytes_at(mutex, SyncObjectRepresentation::Mutex),
+        Primitive::Lock,
+        Acquire,
+    ))
 }
 
-/// Whether the call only changes the count of a recursive mutex, or fails because the mutex checks for errors.
-fn is_nested(t: &Thread, mutex: u64, locks: bool) -> bool {
+/// Whether this lock or unlock only changes the count of a recursive mutex, or fails because the mutex checks for errors.
+fn leaves_mutex_owner_unchanged(t: &Thread, mutex: u64, locks: bool) -> bool {
     let is_own = value(mutex, 4) != 0 && value(mutex + OWNER, 4) == u64::from(t.id.0) + 1;
     match value(mutex + KIND, 4) & 3 {
         1 => is_own == locks || is_own && value(mutex + 4, 4) > 1,
@@ -26,167 +32,198 @@ fn is_nested(t: &Thread, mutex: u64, locks: bool) -> bool {
     }
 }
 
-impl State {
-    pub fn intends(&mut self, t: &Thread, intent: Intent) {
-        self.of(t.id).intent = Some(intent);
+impl ScriptedRunState {
+    pub fn set_next_call_intent(&mut self, t: &Thread, intent: Intent) {
+        self.thread_state_mut(t.id).intent = Some(intent);
     }
 
-    pub fn arrives(&mut self, t: &Thread, next: &Operation) {
-        let intent = self.of(t.id).intent.take();
+    pub fn derive_pending_event(&mut self, t: &Thread, next: &Operation) {
+        let intent = self.thread_state_mut(t.id).intent.take();
         if matches!(next, Operation::Atomic(_) | Operation::Access(_) | Operation::Continue) {
             return;
         }
-        self.settle();
-        self.of(t.id).key = 0;
+        self.fill_in_last_written_value();
+        self.thread_state_mut(t.id).key = 0;
         let pending = match *next {
             _ if intent == Some(Intent::Unmodelled) => Err(Obstacle::Unmodelled),
-            Operation::Create => Ok(Some(Pending::Create)),
-            Operation::Join(other) => Ok(Some(Pending::Join(other))),
-            Operation::End => Ok(Some(Pending::End)),
-            Operation::Acquire(kind, object) => self.on_object(t, (kind, object.address), true, intent),
-            Operation::Release(kind, object) => self.on_object(t, (kind, object.address), false, intent),
+            Operation::Create => Ok(Some(PendingEvent::Create)),
+            Operation::Join(other) => Ok(Some(PendingEvent::Join(other))),
+            Operation::End => Ok(Some(PendingEvent::End)),
+            Operation::Acquire(kind, object) => self.event_for_sync_object(t, (kind, object.address), true, intent),
+            Operation::Release(kind, object) => self.event_for_sync_object(t, (kind, object.address), false, intent),
             _ => Err(Obstacle::External),
         };
         match pending {
-            Ok(pending) => self.of(t.id).pending = pending,
-            Err(obstacle) => self.cut(Cut::Obstacle(obstacle)),
+            Ok(pending) => self.thread_state_mut(t.id).pending = pending,
+            Err(obstacle) => self.cut_log_short(LogTruncationReason::Obstacle(obstacle)),
         }
     }
 
-    fn on_object(
+    fn event_for_sync_object(
         &mut self,
         t: &Thread,
         (kind, address): (ObjectKind, u64),
         acquires: bool,
         intent: Option<Intent>,
-    ) -> Result<Option<Pending>, Obstacle> {
+    ) -> Result<Option<PendingEvent>, Obstacle> {
         use Primitive::*;
-        let word = |shape| Target::word(address, shape);
+        let word = |shape| SyncLocationRef::four_bytes_at(address, shape);
         let (shape, usual) = match (kind, acquires, intent) {
             (_, _, Some(Intent::FutexWait { .. } | Intent::FutexWake(_))) => {
-                return Ok(self.on_futex(t, address, intent));
+                return Ok(self.event_for_futex_call(t, address, intent));
             }
             (_, _, Some(Intent::Wait { mutex, is_timed })) => {
-                let (key, _) = self.classify(t, None, 0);
-                self.of(t.id).mutex = Some(mutex);
-                return Ok(Some(self.begins_wait(t.id, key, word(Shape::Logged), is_timed)));
+                let (key, _) = self.operation_stack_hash_and_role(t, None, 0);
+                self.thread_state_mut(t.id).mutex = Some(mutex);
+                return Ok(Some(self.condvar_wait_event(
+                    t.id,
+                    key,
+                    word(SyncObjectRepresentation::Logged),
+                    is_timed,
+                )));
             }
             (_, _, Some(Intent::Guard(operation))) => {
-                let byte = |offset, shape| Target {
+                let byte = |offset, shape| SyncLocationRef {
                     address: address + offset,
                     size: 1,
                     shape,
                 };
-                return Ok(Some(Pending::Access(match operation {
-                    OnceBegin => primitive(byte(1, Shape::Guard), OnceBegin, Acquire),
-                    _ => Access {
-                        operation: execution::Operation::Store,
-                        detail: Detail::GuardEnd,
-                        ..primitive(byte(0, Shape::Value), OnceEnd, Release)
+                return Ok(Some(PendingEvent::Access(match operation {
+                    OnceBegin => sync_primitive_access(byte(1, SyncObjectRepresentation::Guard), OnceBegin, Acquire),
+                    _ => PendingSyncAccess {
+                        operation: execution::SyncAccessKind::Store,
+                        detail: AccessSideEffect::GuardEnd,
+                        ..sync_primitive_access(byte(0, SyncObjectRepresentation::Value), OnceEnd, Release)
                     },
                 })));
             }
             (ObjectKind::Barrier, ..) => {
-                let arrival = primitive(word(Shape::Logged), Increment, AcquireRelease);
-                return Ok(Some(Pending::Access(Access {
-                    detail: Detail::Enqueues,
+                let arrival = sync_primitive_access(word(SyncObjectRepresentation::Logged), Increment, AcquireRelease);
+                return Ok(Some(PendingEvent::Access(PendingSyncAccess {
+                    detail: AccessSideEffect::Enqueues,
                     ..arrival
                 })));
             }
             (ObjectKind::Condition, false, Some(Intent::Primitive(operation))) => {
-                return Ok(Some(Pending::Access(primitive(
-                    word(Shape::Logged),
+                return Ok(Some(PendingEvent::Access(sync_primitive_access(
+                    word(SyncObjectRepresentation::Logged),
                     operation,
                     Relaxed,
                 ))));
             }
-            (ObjectKind::Mutex, ..) if is_nested(t, address, acquires) => return Ok(None),
-            (ObjectKind::Mutex | ObjectKind::SpinLock, ..) => (Shape::Mutex, [Unlock, Lock]),
-            (ObjectKind::RwLock, ..) if value(address + WRITER, 4) == 0 => (Shape::RwLock, [Decrement, Lock]),
-            (ObjectKind::RwLock, ..) => (Shape::RwLock, [Unlock, Lock]),
-            (ObjectKind::Semaphore, ..) => (Shape::Value, [Increment, Decrement]),
-            (ObjectKind::Once, ..) => (Shape::Once, [OnceEnd, OnceBegin]),
+            (ObjectKind::Mutex, ..) if leaves_mutex_owner_unchanged(t, address, acquires) => return Ok(None),
+            (ObjectKind::Mutex | ObjectKind::SpinLock, ..) => (SyncObjectRepresentation::Mutex, [Unlock, Lock]),
+            (ObjectKind::RwLock, ..) if value(address + WRITER, 4) == 0 => {
+                (SyncObjectRepresentation::RwLock, [Decrement, Lock])
+            }
+            (ObjectKind::RwLock, ..) => (SyncObjectRepresentation::RwLock, [Unlock, Lock]),
+            (ObjectKind::Semaphore, ..) => (SyncObjectRepresentation::Value, [Increment, Decrement]),
+            (ObjectKind::Once, ..) => (SyncObjectRepresentation::Once, [OnceEnd, OnceBegin]),
             _ => return Err(Obstacle::Unmodelled),
         };
-        let mut access = primitive(
+        let mut access = sync_primitive_access(
             word(shape),
             usual[usize::from(acquires)],
             if acquires { Acquire } else { Release },
         );
         if let Some(Intent::Primitive(operation)) = intent {
             // An attempt that fails may be the round of a loop.
-            let (key, role) = self.classify(t, None, 0);
-            (self.of(t.id).key, access.is_spin) = (key, role == Role::Spin);
-            access.operation = execution::Operation::Primitive(operation);
+            let (key, role) = self.operation_stack_hash_and_role(t, None, 0);
+            (self.thread_state_mut(t.id).key, access.is_spin) = (key, role == DporCallStackTreatment::Spin);
+            access.operation = execution::SyncAccessKind::Primitive(operation);
         }
-        Ok(Some(Pending::Access(access)))
+        Ok(Some(PendingEvent::Access(access)))
     }
 
-    fn on_futex(&mut self, t: &Thread, address: u64, intent: Option<Intent>) -> Option<Pending> {
-        if core::mem::take(&mut self.of(t.id).has_notified) {
+    fn event_for_futex_call(&mut self, t: &Thread, address: u64, intent: Option<Intent>) -> Option<PendingEvent> {
+        if core::mem::take(&mut self.thread_state_mut(t.id).has_notified) {
             return None;
         }
-        let (key, role) = self.classify(t, None, 0);
-        if !matches!(role, Role::Plain | Role::Spin) {
+        let (key, role) = self.operation_stack_hash_and_role(t, None, 0);
+        if !matches!(role, DporCallStackTreatment::Plain | DporCallStackTreatment::Spin) {
             return None;
         }
-        self.of(t.id).key = key;
-        let (start, size) = self.locations.containing(address).unwrap_or((address, 4));
+        self.thread_state_mut(t.id).key = key;
+        let (start, size) = self.locations.location_containing(address).unwrap_or((address, 4));
         let (shape, detail) = match intent? {
             // The word may have been freed.
-            Intent::FutexWake(count) => (Shape::Logged, Detail::FutexWake(address, count)),
+            Intent::FutexWake(count) => (
+                SyncObjectRepresentation::Logged,
+                AccessSideEffect::FutexWake(address, count),
+            ),
             Intent::FutexWait { expected, is_timed } if start == address && size >= 4 => {
-                let returns = self.returns_spuriously(t.id, key, is_timed);
-                (Shape::Value, Detail::FutexWait((!returns).then_some(expected)))
+                let returns = self.choose_spurious_return_or_timeout(t.id, key, is_timed);
+                (
+                    SyncObjectRepresentation::Value,
+                    AccessSideEffect::FutexWait((!returns).then_some(expected)),
+                )
             }
             _ => {
-                self.cut(Cut::Obstacle(Obstacle::MixedSizes));
+                self.cut_log_short(LogTruncationReason::Obstacle(Obstacle::MixedSizes));
                 return None;
             }
         };
-        Some(Pending::Access(Access {
-            target: Target {
+        Some(PendingEvent::Access(PendingSyncAccess {
+            target: SyncLocationRef {
                 address: start,
                 size,
                 shape,
             },
-            operation: execution::Operation::Conditional,
-            orders: [Relaxed, if shape == Shape::Value { Acquire } else { Relaxed }],
+            operation: execution::SyncAccessKind::Conditional,
+            orders: [
+                Relaxed,
+                if shape == SyncObjectRepresentation::Value {
+                    Acquire
+                } else {
+                    Relaxed
+                },
+            ],
             is_strict: true,
-            is_spin: role == Role::Spin,
+            is_spin: role == DporCallStackTreatment::Spin,
             detail,
         }))
     }
 
-    pub fn calls(&mut self, t: &Thread, address: u64, writes: bool) {
-        self.settle();
-        let (key, role) = self.classify(t, None, 0);
-        let mut access = primitive(Target::word(address, Shape::Logged), Primitive::Increment, Relaxed);
+    pub fn set_pending_libc_state_access(&mut self, t: &Thread, address: u64, writes: bool) {
+        self.fill_in_last_written_value();
+        let (key, role) = self.operation_stack_hash_and_role(t, None, 0);
+        let mut access = sync_primitive_access(
+            SyncLocationRef::four_bytes_at(address, SyncObjectRepresentation::Logged),
+            Primitive::Increment,
+            Relaxed,
+        );
         if !writes {
-            (access.operation, access.is_spin) = (execution::Operation::Load, role == Role::Spin);
+            (access.operation, access.is_spin) =
+                (execution::SyncAccessKind::Load, role == DporCallStackTreatment::Spin);
         }
-        let own = self.of(t.id);
-        (own.pending, own.key) = (Some(Pending::Access(access)), key);
+        let own = self.thread_state_mut(t.id);
+        (own.pending, own.key) = (Some(PendingEvent::Access(access)), key);
     }
 
-    pub fn passes_once(&mut self, thread: ThreadId, address: u64) {
-        let check = primitive(Target::word(address, Shape::Once), Primitive::OnceBegin, Acquire);
-        self.access(thread, 0, Timing::Eager, check);
-        self.of(thread).rounds.clear();
+    pub fn log_once_already_done(&mut self, thread: ThreadId, address: u64) {
+        let check = sync_primitive_access(
+            SyncLocationRef::four_bytes_at(address, SyncObjectRepresentation::Once),
+            Primitive::OnceBegin,
+            Acquire,
+        );
+        self.log_access(thread, 0, EventExecutionTiming::Eager, check);
+        self.thread_state_mut(thread).repeated_reads.clear();
     }
 
-    pub fn waits(&mut self, t: &Thread) {
-        self.settle();
-        let own = self.of(t.id);
+    pub fn on_wait_begin(&mut self, t: &Thread) {
+        self.fill_in_last_written_value();
+        let own = self.thread_state_mut(t.id);
         match t.wait.get() {
-            Wait::Sleep => (own.pending, own.key) = (Some(Pending::Sleep), 0),
+            Wait::Sleep => (own.pending, own.key) = (Some(PendingEvent::Sleep), 0),
             Wait::Condition(_) | Wait::Futex(..) | Wait::Barrier(..) => {
-                own.pending = own.enqueued.take().map(Pending::Resume)
+                own.pending = own.enqueued.take().map(PendingEvent::Resume)
             }
-            wait if wait.external() || t.shared.get() => self.cut(Cut::Obstacle(Obstacle::External)),
+            wait if wait.external() || t.shared.get() => {
+                self.cut_log_short(LogTruncationReason::Obstacle(Obstacle::External))
+            }
             // The thread waits for its pending event.
             _ if own.pending.is_some() => {}
-            _ => self.cut(Cut::Obstacle(Obstacle::Unmodelled)),
+            _ => self.cut_log_short(LogTruncationReason::Obstacle(Obstacle::Unmodelled)),
         }
     }
 }

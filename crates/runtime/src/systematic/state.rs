@@ -1,22 +1,25 @@
 //! The state of a scripted run of the exhaustive search: its log, and the event that each thread is about to execute.
 
-use super::locations::{Locations, Target, Write};
-use super::rounds::Rounds;
+use super::locations::{LoggedWrite, SyncLocationRef, SyncLocationTable};
+use super::rounds::RepeatedReadDetector;
 use crate::base::hash::FixedState;
 use crate::memory::stacks;
 use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
 use deadheat_model::execution::{
-    Action, Aim, AimOrder, Cut, Event, Log, NewKey, Obstacle, Operation, Primitive, Role, Script, Timing,
+    DporCallStackTreatment, DporLogEvent, DporRunScript, EventExecutionTiming, Log, LogTruncationReason,
+    LoggedEventAction, Obstacle, Primitive, SyncAccessKind, TargetedRunThreadOrder, UnclassifiedCallStack,
+    WriteThenAccessGoal,
 };
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
 use hashbrown::HashMap;
 
 /// The maximum number of events in a run.
-const MAX_EVENTS: usize = 10_000;
+const MAX_EVENTS_PER_RUN: usize = 10_000;
 
-/// What an intercepted call does, where the operation of its scheduling point does not say.
+/// What an intercepted call is going to do, for the cases in which the exhaustive search cannot tell that from the operation at its
+/// scheduling point.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Intent {
     /// The call performs this operation on the synchronisation object.
@@ -36,7 +39,8 @@ pub enum Intent {
 }
 
 impl Intent {
-    /// The intent of an operation that waits until `deadline`. It is `Unmodelled` unless the deadline is `NEVER`.
+    /// Describes an operation that waits until `deadline`, for the exhaustive search. The result is `Unmodelled` unless the deadline is
+    /// `NEVER`.
     pub fn until(deadline: u64, operation: Primitive) -> Intent {
         if deadline == NEVER {
             Intent::Primitive(operation)
@@ -46,9 +50,9 @@ impl Intent {
     }
 }
 
-/// Who performs an access in a scripted run, and what further effect the access has.
+/// Who performs an access in a run of the exhaustive search, and what further effect the access has.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Detail {
+pub enum AccessSideEffect {
     /// An atomic instruction of the program performs the access.
     Atomic,
     /// The runtime performs the access, and it has no further effect.
@@ -66,108 +70,111 @@ pub enum Detail {
 }
 
 #[derive(Clone, Copy)]
-pub struct Access {
-    pub target: Target,
-    pub operation: Operation,
+pub struct PendingSyncAccess {
+    pub target: SyncLocationRef,
+    pub operation: SyncAccessKind,
     pub orders: [MemoryOrder; 2],
     pub is_strict: bool,
     pub is_spin: bool,
-    pub detail: Detail,
+    pub detail: AccessSideEffect,
 }
 
 /// The event that a thread is about to execute.
 #[derive(Clone, Copy)]
-pub enum Pending {
-    Access(Access),
+pub enum PendingEvent {
+    Access(PendingSyncAccess),
     Create,
     Join(ThreadId),
-    /// Waits for the threads of the scope whose counter is at this address.
+    /// Waits for the threads of the Rust thread scope whose counter of running threads is at this address.
     Scope(u64),
     /// Decrements a reference count, and is the last to do so if it has this value.
-    Release(Target, u64),
+    Release(SyncLocationRef, u64),
     /// An event without effect that replaces a wait which returns at once.
     Local,
     Teardown,
     Sleep,
-    /// The thread waits at this location until it is woken or its wait expires.
-    Resume(Target),
+    /// The thread waits at this synchronisation object until it is woken or its wait expires.
+    Resume(SyncLocationRef),
     /// The thread ends the process. This is not logged as an event, and is scheduled after the other threads' events.
     End,
 }
 
 #[derive(Default)]
-pub struct PerThread {
-    /// The indices of this thread's steps in the script.
+pub struct ScriptedThreadState {
+    /// The indices of this thread's steps in the script, the prefix of events that the exhaustive search prescribes.
     pub steps: Vec<u32>,
-    /// The number of this thread's events so far, and (`last`) the log index of its latest one.
+    /// The number of this thread's events so far. The next field is the log index of its latest one.
     pub count: usize,
     pub last: u32,
     pub intent: Option<Intent>,
-    pub pending: Option<Pending>,
+    pub pending: Option<PendingEvent>,
     /// The key of the pending event: a hash of its call stack and kind of operation, or 0.
     pub key: u32,
-    /// The location at which the thread's next wait takes place.
-    pub enqueued: Option<Target>,
+    /// The condition variable, futex or barrier at which the thread's next wait takes place.
+    pub enqueued: Option<SyncLocationRef>,
     /// The mutex that the thread's wait on a condition variable unlocks.
     pub mutex: Option<u64>,
     /// Whether the thread's next wait times out at once.
     pub expires: bool,
     /// The write of the thread's compare-exchange whose result is not known yet, and that write's position in modification order.
-    pub exchange: Option<(Write, usize)>,
+    pub exchange: Option<(LoggedWrite, usize)>,
     /// The address of a reference count whose next decrement is already covered by the thread's last event.
     pub released: Option<u64>,
     /// Whether the thread's next futex call belongs to its last event. That is a tail call, so its stack does not show this.
     pub has_notified: bool,
-    /// The log index of the event with which the thread's teardown began.
+    /// The log index of the event with which the thread's teardown, the clean-up just before it exits, began.
     pub teardown: Option<u32>,
-    /// The address of the counter of this thread's scope, and (`child_scope`) of the scope of the thread that it creates next.
+    /// The address of the running-thread counter of the Rust thread scope that this thread belongs to. `child_scope` is that of the thread
+    /// that it creates next.
     pub scope: Option<u64>,
     pub child_scope: Option<u64>,
-    pub rounds: Rounds,
+    pub repeated_reads: RepeatedReadDetector,
 }
 
 /// The last logged write, whose value is known only once its instruction has been executed.
 #[derive(Clone, Copy)]
-pub struct Unsettled {
+pub struct LoggedWriteWithUnknownValue {
     pub event: u32,
-    pub target: Target,
+    pub target: SyncLocationRef,
 }
 
-pub struct State {
-    pub script: &'static Script,
+pub struct ScriptedRunState {
+    pub script: &'static DporRunScript,
     pub log: Log,
-    pub threads: Vec<PerThread>,
-    pub locations: Locations,
-    /// A cache of the key (a hash of the stack) and the role for each pair of a stack number and a kind of operation.
-    keys: HashMap<(u32, Option<SiteKind>), (u32, Role), FixedState>,
-    /// The index of the script's first step that may not have been executed yet.
+    pub threads: Vec<ScriptedThreadState>,
+    pub locations: SyncLocationTable,
+    /// For each pair of an interned call stack and a kind of operation, the cached key (a hash of both) and role (such as lock, reference
+    /// count or spin loop).
+    keys: HashMap<(u32, Option<SiteKind>), (u32, DporCallStackTreatment), FixedState>,
+    /// The index of the first step in the exhaustive search's script that may not have been executed yet.
     pub step: usize,
     /// The thread of the last scheduled event.
     pub running: ThreadId,
-    pub unsettled: Option<Unsettled>,
+    pub write_awaiting_value: Option<LoggedWriteWithUnknownValue>,
     /// The number of yields since the last event.
     pub yields: u32,
     /// Whether no thread has an event that can be executed. The policy then decides, so that a deadlock or a hang shows as in any run.
     pub is_stuck: bool,
     /// Whether the script is a probe, which tests if a loop ends by itself, and the run has answered that question.
     pub is_answered: bool,
-    /// The write and the access that the script aims at, until the write is executed. `reader` is then the thread that makes the access.
-    pub aim: Option<Aim>,
+    /// The write and the access by another thread that the run tries to execute back to back, until the write is executed. `reader` is then
+    /// the thread that makes the access.
+    pub aim: Option<WriteThenAccessGoal>,
     pub reader: Option<ThreadId>,
-    pub aim_order: AimOrder,
+    pub aim_order: TargetedRunThreadOrder,
 }
 
-impl State {
-    pub fn new(script: &'static Script, aim_order: AimOrder) -> State {
-        let mut state = State {
+impl ScriptedRunState {
+    pub fn new(script: &'static DporRunScript, aim_order: TargetedRunThreadOrder) -> ScriptedRunState {
+        let mut state = ScriptedRunState {
             script,
             log: Log::default(),
             threads: Vec::new(),
-            locations: Locations::default(),
+            locations: SyncLocationTable::default(),
             keys: HashMap::with_hasher(FixedState),
             step: 0,
             running: ThreadId::MAIN,
-            unsettled: None,
+            write_awaiting_value: None,
             yields: 0,
             is_stuck: false,
             is_answered: false,
@@ -178,33 +185,41 @@ impl State {
         state.log.events.reserve(2 * script.steps.len());
         (0..)
             .zip(&script.steps)
-            .for_each(|(at, step)| state.of(step.thread).steps.push(at));
+            .for_each(|(at, step)| state.thread_state_mut(step.thread).steps.push(at));
         state
     }
 
-    pub fn of(&mut self, thread: ThreadId) -> &mut PerThread {
+    pub fn thread_state_mut(&mut self, thread: ThreadId) -> &mut ScriptedThreadState {
         if self.threads.len() <= thread.index() {
-            self.threads.resize_with(thread.index() + 1, PerThread::default);
+            self.threads
+                .resize_with(thread.index() + 1, ScriptedThreadState::default);
         }
         &mut self.threads[thread.index()]
     }
 
-    pub fn cut(&mut self, cut: Cut) {
+    pub fn cut_log_short(&mut self, cut: LogTruncationReason) {
         self.log.cut.get_or_insert(cut);
     }
 
-    pub fn is_over(&self) -> bool {
+    pub fn should_end_run(&self) -> bool {
         self.log.cut.is_some() || self.is_answered
     }
 
-    /// The script's choice for the thread's next event, or `None` if the script has no further step for this thread.
-    pub fn choice(&mut self, thread: ThreadId) -> Option<u32> {
-        let (steps, own) = (&self.script.steps, self.of(thread));
+    /// The outcome that the exhaustive search's script prescribes for the thread's next event, or `None` if the script has no further step
+    /// for this thread.
+    pub fn next_scripted_choice(&mut self, thread: ThreadId) -> Option<u32> {
+        let (steps, own) = (&self.script.steps, self.thread_state_mut(thread));
         own.steps.get(own.count).map(|at| steps[*at as usize].choice)
     }
 
-    /// The key (a hash of the call stack and kind) and the role of the operation at which the thread has entered the runtime.
-    pub fn classify(&mut self, t: &Thread, kind: Option<SiteKind>, size: u64) -> (u32, Role) {
+    /// The key (a hash of the call stack and kind) and the role (such as lock, reference count or spin loop) of the operation at which the
+    /// thread has entered the runtime.
+    pub fn operation_stack_hash_and_role(
+        &mut self,
+        t: &Thread,
+        kind: Option<SiteKind>,
+        size: u64,
+    ) -> (u32, DporCallStackTreatment) {
         let (number, roles, new_keys) = (stacks::last_of(t, false), &self.script.roles, &mut self.log.new_keys);
         *self.keys.entry((number, kind)).or_insert_with(|| {
             let stack = stacks::get(number);
@@ -212,39 +227,45 @@ impl State {
                 Rng::new(hash ^ frame).bits()
             }) as u32;
             let known = roles.binary_search_by_key(&key, |(key, _)| *key).ok();
-            new_keys.extend(known.is_none().then_some(NewKey {
+            new_keys.extend(known.is_none().then_some(UnclassifiedCallStack {
                 key,
                 kind,
                 size: size as u8,
                 stack,
             }));
-            (key, known.map_or(Role::Plain, |at| roles[at].1))
+            (key, known.map_or(DporCallStackTreatment::Plain, |at| roles[at].1))
         })
     }
 
     /// Logs an event, and returns its index.
-    pub fn add(&mut self, thread: ThreadId, key: u32, timing: Timing, action: Action) -> u32 {
-        self.settle();
+    pub fn log_event(
+        &mut self,
+        thread: ThreadId,
+        key: u32,
+        timing: EventExecutionTiming,
+        action: LoggedEventAction,
+    ) -> u32 {
+        self.fill_in_last_written_value();
         let index = self.log.events.len() as u32;
-        let own = self.of(thread);
+        let own = self.thread_state_mut(thread);
         (own.count, own.last) = (own.count + 1, index);
         let changes_nothing = match action {
-            Action::Choice { taken, .. } => taken == 0,
-            Action::Local => timing == Timing::Late,
-            _ => matches!(action, Action::Access(_) | Action::Fence(_)),
+            LoggedEventAction::Choice { taken, .. } => taken == 0,
+            LoggedEventAction::Local => timing == EventExecutionTiming::Late,
+            _ => matches!(action, LoggedEventAction::Access(_) | LoggedEventAction::Fence(_)),
         };
         if !changes_nothing {
-            own.rounds.clear();
+            own.repeated_reads.clear();
         }
         self.yields = 0;
-        self.log.events.push(Event {
+        self.log.events.push(DporLogEvent {
             thread,
             key,
             timing,
             action,
         });
-        if self.log.events.len() > MAX_EVENTS {
-            self.cut(Cut::Obstacle(Obstacle::TooLong));
+        if self.log.events.len() > MAX_EVENTS_PER_RUN {
+            self.cut_log_short(LogTruncationReason::Obstacle(Obstacle::TooLong));
         }
         index
     }

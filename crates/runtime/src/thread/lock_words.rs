@@ -10,10 +10,10 @@ use deadheat_model::ThreadId;
 
 /// The number of low bits of a shared lock's owner word that hold the thread's number plus one. The process id lies above, below the sign
 /// bit.
-const THREAD_BITS: u32 = 10;
+const OWNER_WORD_THREAD_BITS: u32 = 10;
 /// The limits for thread numbers and process ids in a shared lock's owner word. Beyond them, two owners could be taken for one.
-const MOST_THREADS: i32 = (1 << THREAD_BITS) - 1;
-const MOST_PROCESSES: i32 = (1 << (31 - THREAD_BITS)) - 1;
+const MAX_THREAD_IN_OWNER_WORD: i32 = (1 << OWNER_WORD_THREAD_BITS) - 1;
+const MAX_PID_IN_OWNER_WORD: i32 = (1 << (31 - OWNER_WORD_THREAD_BITS)) - 1;
 
 /// The value that marks a lock as owned by this thread. If processes share the lock, it includes the process id.
 pub fn word_of(thread: ThreadId, shared: bool) -> i32 {
@@ -22,18 +22,18 @@ pub fn word_of(thread: ThreadId, shared: bool) -> i32 {
         return own;
     }
     let process = sys::getpid();
-    if own >= MOST_THREADS || process >= MOST_PROCESSES {
+    if own >= MAX_THREAD_IN_OWNER_WORD || process >= MAX_PID_IN_OWNER_WORD {
         crate::base::not_modelled::not_modelled(
             "a lock that processes share, in a thread or process of too high a number",
         );
     }
-    (process & MOST_PROCESSES) << THREAD_BITS | own & MOST_THREADS
+    (process & MAX_PID_IN_OWNER_WORD) << OWNER_WORD_THREAD_BITS | own & MAX_THREAD_IN_OWNER_WORD
 }
 
 /// Whether the process named by this owner word of a process-shared lock has ended.
 pub fn owner_is_gone(owner: i32) -> bool {
-    let pid = owner >> THREAD_BITS;
-    if pid <= 0 || pid == sys::getpid() || sys::getpid() > MOST_PROCESSES {
+    let pid = owner >> OWNER_WORD_THREAD_BITS;
+    if pid <= 0 || pid == sys::getpid() || sys::getpid() > MAX_PID_IN_OWNER_WORD {
         return false;
     }
     // Until its parent waits for it, a process that has ended is a zombie.
@@ -75,14 +75,14 @@ pub const WRITER: u64 = 4;
 /// The offset of the field in a `pthread_rwlock_t` that says whether processes share the lock.
 pub const SHARED_AT: u64 = 28;
 
-const RWLOCK_KIND: u64 = 48;
-const PREFERS_WRITERS: i32 = 2;
+const RWLOCK_KIND_OFFSET: u64 = 48;
+const RWLOCK_KIND_PREFER_WRITERS: i32 = 2;
 
 /// Whether a reader can now acquire the read-write lock at address `a`.
 pub unsafe fn readable(a: u64) -> bool {
     // SAFETY: a live lock.
     unsafe {
-        let prefers_writers = word(a + RWLOCK_KIND).load(Relaxed) & 0xff == PREFERS_WRITERS;
+        let prefers_writers = word(a + RWLOCK_KIND_OFFSET).load(Relaxed) & 0xff == RWLOCK_KIND_PREFER_WRITERS;
         word(a + WRITER).load(Relaxed) == 0
             && !(prefers_writers && table::threads().any(|t| t.wait.get() == Wait::WriteLock(a)))
     }
@@ -104,7 +104,10 @@ pub const SHARED: i32 = 128;
 /// # Safety
 /// A live mutex.
 pub unsafe fn owner_died(a: u64) -> bool {
-    const BOTH: i32 = ROBUST | SHARED;
+    const ROBUST_AND_SHARED: i32 = ROBUST | SHARED;
     // SAFETY: fields of a live mutex.
-    unsafe { word(a + KIND).load(Relaxed) & BOTH == BOTH && owner_is_gone(word(a + OWNER).load(Relaxed)) }
+    unsafe {
+        word(a + KIND).load(Relaxed) & ROBUST_AND_SHARED == ROBUST_AND_SHARED
+            && owner_is_gone(word(a + OWNER).load(Relaxed))
+    }
 }

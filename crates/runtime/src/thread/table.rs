@@ -15,7 +15,7 @@ use deadheat_model::ThreadId;
 use hashbrown::HashMap;
 
 /// The table of all threads of the process, including those that have ended.
-pub struct Threads {
+pub struct ThreadTable {
     all: Held<Vec<&'static Thread>>,
     /// The threads that have not ended, sorted by id.
     live: Held<Vec<&'static Thread>>,
@@ -24,10 +24,10 @@ pub struct Threads {
     pub unjoined: Cell<u32>,
 }
 
-impl Threads {
+impl ThreadTable {
     /// Creates an empty table.
-    pub const fn new() -> Threads {
-        Threads {
+    pub const fn new() -> ThreadTable {
+        ThreadTable {
             all: Held::new(Vec::new()),
             live: Held::new(Vec::new()),
             by_pthread: Held::new(HashMap::with_hasher(FixedState)),
@@ -35,12 +35,12 @@ impl Threads {
         }
     }
 
-    /// Makes the record of a new thread.
+    /// Creates the record of a new thread and adds it to the table. `stamp` is its initial position in the scheduler's queue order.
     pub fn add(&self, stamp: u64) -> &'static Thread {
         let thread = Box::leak(Box::new(Thread::new(ThreadId(self.count()), stamp)));
         self.all.borrow_mut().push(thread);
         self.live.borrow_mut().push(thread);
-        make_room_for_waiters(live());
+        grow_kernel_futex_hash(live());
         thread
     }
 
@@ -60,13 +60,13 @@ impl Threads {
         self.all.borrow().len() as u32
     }
 
-    /// Live threads.
+    /// The threads that have not ended, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &'static Thread> + '_ {
         (0..).map_while(|at| self.live.borrow().get(at).copied())
     }
 
-    /// Live threads, beginning with the first after this one and going round once.
-    pub fn after(&self, id: ThreadId) -> impl Iterator<Item = &'static Thread> + '_ {
+    /// The live threads in round-robin order: each of them once, beginning with the first whose id is greater than `id`.
+    pub fn round_robin_after(&self, id: ThreadId) -> impl Iterator<Item = &'static Thread> + '_ {
         let first = self.live.borrow().partition_point(|t| t.id <= id);
         (first..live()).chain(0..first).map(|at| self.live.borrow()[at])
     }
@@ -99,39 +99,49 @@ impl Threads {
     }
 }
 
-/// Enlarges the kernel's futex hash table for this many live threads. All but one wait on a futex, and a kernel with a table for each
-/// process (6.17) sizes it by the processors, so each wake-up would walk a list of hundreds.
-pub fn make_room_for_waiters(threads: usize) {
+/// Enlarges the kernel's futex hash table for this many live threads. All but one of them wait on a futex. A kernel with a table for each
+/// process (Linux 6.17) sizes it by the number of processors, so each wake-up would otherwise walk a list of hundreds of waiters.
+pub fn grow_kernel_futex_hash(threads: usize) {
     const PR_FUTEX_HASH: i32 = 78;
-    const SET_SLOTS: i32 = 1;
-    const FEWEST: usize = 256;
-    static SLOTS: Shared<Cell<usize>> = Shared::cell(FEWEST);
-    if threads > SLOTS.get() && !crate::base::sys::IS_EMULATED.load(core::sync::atomic::Ordering::Relaxed) {
-        SLOTS.update(|old| old * 16);
+    const PR_FUTEX_HASH_SET_SLOTS: i32 = 1;
+    const MIN_FUTEX_HASH_SLOTS: usize = 256;
+    static FUTEX_HASH_SLOTS: Shared<Cell<usize>> = Shared::cell(MIN_FUTEX_HASH_SLOTS);
+    if threads > FUTEX_HASH_SLOTS.get() && !crate::base::sys::IS_EMULATED.load(core::sync::atomic::Ordering::Relaxed) {
+        FUTEX_HASH_SLOTS.update(|old| old * 16);
         // SAFETY: plain values. Other kernels refuse, and need nothing.
-        unsafe { sys!(libc::SYS_prctl, PR_FUTEX_HASH, SET_SLOTS, SLOTS.get(), 0usize, 0usize) };
+        unsafe {
+            sys!(
+                libc::SYS_prctl,
+                PR_FUTEX_HASH,
+                PR_FUTEX_HASH_SET_SLOTS,
+                FUTEX_HASH_SLOTS.get(),
+                0usize,
+                0usize
+            )
+        };
     }
 }
 
 /// Whether the runtime's scheduler controls the threads of this process.
-pub static ACTIVE: AtomicBool = AtomicBool::new(false);
+pub static IS_SCHEDULER_ACTIVE: AtomicBool = AtomicBool::new(false);
 
 /// Stops controlling the threads of this process. Used in a child process that the run does not follow.
 pub fn stop() {
-    ACTIVE.store(false, Relaxed);
+    IS_SCHEDULER_ACTIVE.store(false, Relaxed);
 }
 
 /// Whether the runtime's scheduler controls the threads of this process.
 #[inline(always)]
 pub fn active() -> bool {
-    ACTIVE.load(Relaxed)
+    IS_SCHEDULER_ACTIVE.load(Relaxed)
 }
 
-/// Like [`crate::sched::running::me`], but does not first process the journal of scheduling points passed on a fast path. For callers that
-/// depend on nothing that those points change.
+/// The calling thread's record, if the scheduler controls it. Unlike [`crate::sched::running::me`], this does not first process the
+/// journal, the log of scheduling points that the thread passed on a fast path. For callers that depend on nothing that those points
+/// change.
 #[inline(always)]
 pub fn me_unsettled() -> Option<&'static Thread> {
-    if !ACTIVE.load(Relaxed) {
+    if !IS_SCHEDULER_ACTIVE.load(Relaxed) {
         return None;
     }
     // SAFETY: the word is null or our own record.
@@ -148,7 +158,7 @@ pub fn threads() -> impl Iterator<Item = &'static Thread> {
     all().iter()
 }
 
-/// The first thread in queue order that has not been woken yet and satisfies `test`.
+/// Of the live threads that satisfy `test` and have not been woken yet, the first in the scheduler's queue order.
 pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static Thread> {
     all()
         .iter()
@@ -156,8 +166,9 @@ pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static Thread> 
         .min_by_key(|t| t.stamp.get())
 }
 
-/// The first `count` threads in queue order that have not been woken yet and satisfy `test`, found in one pass.
-pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
+/// Of the live threads that satisfy `test` and have not been woken yet, the first `count` in the scheduler's queue order, found in one
+/// pass.
+pub fn first_waiters_in_queue(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
     if count == 1 {
         return first_waiting(test).into_iter().collect();
     }
@@ -167,18 +178,18 @@ pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thr
     all
 }
 
-static THREADS: Shared<Threads> = Shared(Threads::new());
+static THREAD_TABLE: Shared<ThreadTable> = Shared(ThreadTable::new());
 
 /// The table of all threads of the process.
-pub fn all() -> &'static Threads {
-    &THREADS
+pub fn all() -> &'static ThreadTable {
+    &THREAD_TABLE
 }
 
 /// Makes the calling thread the main thread of a controlled run.
 pub fn start() -> &'static Thread {
     let main = all().add(0);
     tls::set_thread(main);
-    ACTIVE.store(true, Relaxed);
+    IS_SCHEDULER_ACTIVE.store(true, Relaxed);
     main
 }
 
@@ -191,7 +202,7 @@ pub fn note_frame(frame: Frame) {
     }
 }
 
-/// The innermost frame that is known of a thread's code.
+/// The innermost known stack frame of the thread in the program's code, as stored when the thread entered the runtime.
 pub fn frame_of(thread: ThreadId) -> Frame {
     all().get(thread).map_or(Frame::default(), |t| t.frame.get())
 }

@@ -1,4 +1,4 @@
-//! Chooses the operations before which a run with [ranked pauses](deadheat_model::search::PauseLength::Ranked) pauses a thread.
+//! Chooses the operations before which a run with [ranked pauses](deadheat_model::search::ThreadPauseLength::Ranked) pauses a thread.
 //!
 //! A pause tests a place only if other threads still have work to do, so each pause hides the places that follow it. Pauses are
 //! therefore rare, and go where bugs are likely. Atomicity violations and lost wake-ups need a pause in a *window*: before a thread
@@ -11,51 +11,63 @@ use crate::Rng;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// The unit of probabilities, and the range of the random part of a rank.
-const SCALE: u64 = 1024;
+/// The denominator of the pause probabilities. It is also the range of the random part of a pause's rank, which orders the paused threads
+/// for resuming.
+const PROBABILITY_DENOMINATOR: u64 = 1024;
 /// The number of operations at one location after which pauses there become increasingly rare.
-const DENSE_OPERATIONS: u64 = 16;
+const OPERATIONS_BEFORE_RARER_PAUSES: u64 = 16;
 /// After this many operations of a run, the runtime may execute those at frequently reached locations without asking the policy.
-const WATCHED_OPERATIONS: u64 = 1 << 16;
+const MAX_FULLY_OBSERVED_OPERATIONS: u64 = 1 << 16;
 
-/// Counts the operations of a run, and draws a rank for each one that gets a pause.
+/// Chooses at random the operations before which a thread is paused, and gives each pause a rank; the lowest rank resumes first. It counts
+/// the run's operations, to make pauses rarer at frequent locations.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ranks {
+pub(super) struct RandomThreadPauseChooser {
     /// The operations so far at each location.
     counts: HashMap<u64, u64, FxBuildHasher>,
     operations: u64,
-    /// The minimum probability, in units of 1/`SCALE`, of a pause at an untested edge. It gives a run with few such edges about one such
-    /// pause.
-    least_chance: u64,
+    /// The minimum probability, in units of 1/`PROBABILITY_DENOMINATOR`, of a pause at an untested edge: a pair of conflicting operations whose reverse order
+    /// no run has tried. It gives a run with few such edges about one such pause.
+    min_untested_pause_chance: u64,
 }
 
-impl Ranks {
-    /// Creates the state for a run that knows of `untested` edges whose reverse order has not been tested.
-    pub fn new(untested: usize) -> Ranks {
-        Ranks {
-            least_chance: SCALE / untested.max(1) as u64,
-            ..Ranks::default()
+impl RandomThreadPauseChooser {
+    /// Creates the state for one run. `untested` is the number of edges (pairs of conflicting operations) whose reverse order no run has
+    /// tried.
+    pub fn new(untested: usize) -> RandomThreadPauseChooser {
+        RandomThreadPauseChooser {
+            min_untested_pause_chance: PROBABILITY_DENOMINATOR / untested.max(1) as u64,
+            ..RandomThreadPauseChooser::default()
         }
     }
 
     /// Decides at random whether to pause before an operation, and returns the rank of the pause. Pauses of lower rank end first.
-    pub fn draw(&mut self, rng: &mut Rng, location: u64, is_window: bool, is_untested: bool) -> Option<u64> {
+    pub fn draw_pause_and_resume_order(
+        &mut self,
+        rng: &mut Rng,
+        location: u64,
+        is_window: bool,
+        is_untested: bool,
+    ) -> Option<u64> {
         let count = self.counts.entry(location).or_default();
         (*count, self.operations) = (*count + 1, self.operations + 1);
         let (chance, least_rank) = match (is_window, is_untested) {
             (false, false) => (32, 0),
-            (false, true) => (self.least_chance.max(200), 256),
+            (false, true) => (self.min_untested_pause_chance.max(200), 256),
             (true, false) => (400, 512),
-            (true, true) => (self.least_chance.max(700), 1024),
+            (true, true) => (self.min_untested_pause_chance.max(700), 1024),
         };
-        let is_paused = rng.chance(chance * DENSE_OPERATIONS, SCALE * DENSE_OPERATIONS.max(*count));
-        is_paused.then(|| least_rank + rng.below(SCALE) / *count)
+        let is_paused = rng.chance(
+            chance * OPERATIONS_BEFORE_RARER_PAUSES,
+            PROBABILITY_DENOMINATOR * OPERATIONS_BEFORE_RARER_PAUSES.max(*count),
+        );
+        is_paused.then(|| least_rank + rng.below(PROBABILITY_DENOMINATOR) / *count)
     }
 
-    /// Whether the run must still report every operation.
+    /// Whether the runtime must still report every operation to the policy, which is the case only early in a run.
     #[inline]
-    pub fn watches_all(&self) -> bool {
-        self.operations < WATCHED_OPERATIONS
+    pub fn needs_every_operation(&self) -> bool {
+        self.operations < MAX_FULLY_OBSERVED_OPERATIONS
     }
 }
 
@@ -67,9 +79,9 @@ mod tests {
     #[test]
     fn windows_and_untested_edges_get_more_pauses() {
         let pauses = |(is_window, is_untested)| {
-            let (mut ranks, mut rng) = (Ranks::default(), Rng::new(1));
+            let (mut ranks, mut rng) = (RandomThreadPauseChooser::default(), Rng::new(1));
             (0..1000)
-                .filter_map(|location| ranks.draw(&mut rng, location, is_window, is_untested))
+                .filter_map(|location| ranks.draw_pause_and_resume_order(&mut rng, location, is_window, is_untested))
                 .count()
         };
         let counts = [(false, false), (false, true), (true, false), (true, true)].map(pauses);
@@ -78,8 +90,10 @@ mod tests {
 
     #[test]
     fn the_pauses_of_a_long_loop_thin_out_but_do_not_end() {
-        let (mut ranks, mut rng) = (Ranks::default(), Rng::new(1));
-        let rounds = Vec::from_iter((0..100_000).filter(|_| ranks.draw(&mut rng, 7, true, true).is_some()));
+        let (mut ranks, mut rng) = (RandomThreadPauseChooser::default(), Rng::new(1));
+        let rounds = Vec::from_iter(
+            (0..100_000).filter(|_| ranks.draw_pause_and_resume_order(&mut rng, 7, true, true).is_some()),
+        );
         assert!(rounds.len() < 200 && rounds.last() > Some(&50_000), "{rounds:?}");
     }
 }

@@ -1,4 +1,5 @@
-//! `cargo xtask bench corpus`: scores deadheat beside its peers on mutants of real projects. benches/README.md has the method.
+//! `cargo xtask bench corpus`: compares deadheat with other bug-finding tools (its peers) on mutants of real projects. benches/README.md
+//! has the method.
 
 mod ablation;
 mod build;
@@ -25,14 +26,14 @@ use deadheat_planner::ablation::Rule;
 use rayon::prelude::*;
 
 use crate::Outcome;
-use build::{Build, Places, Workspace};
-use labelling::Labelling;
-use labels::Rejection;
-use project::{Half, Project};
-use score::Selection;
+use build::{BuildInstrumentation, Places, ProjectBuildDirectory};
+use labelling::MutantBugClassifier;
+use labels::MutantRejectionReason;
+use project::{CorpusProject, Half};
+use score::SelectedCorpusTests;
 use suite::Effort;
 
-/// The word after `bench`.
+/// The name of this subcommand of `cargo xtask bench`.
 pub const NAME: &str = "corpus";
 
 /// Scores deadheat beside native repeats and ThreadSanitizer, on mutants of real projects.
@@ -91,48 +92,63 @@ enum Step {
 /// Parses the arguments and does one step.
 pub fn run(arguments: &[String]) -> Outcome {
     let arguments = Arguments::parse_from([NAME.to_owned()].iter().chain(arguments));
-    Ok(execute(arguments).map_err(|error| format!("{error:#}"))?)
+    Ok(run_corpus_subcommand(arguments).map_err(|error| format!("{error:#}"))?)
 }
 
-fn execute(mut arguments: Arguments) -> Result<()> {
-    let (places, projects) = (arguments.places.absolute()?, arguments.selected_projects()?);
+fn run_corpus_subcommand(mut arguments: Arguments) -> Result<()> {
+    let (places, projects) = (arguments.places.to_absolute()?, arguments.selected_projects()?);
     match arguments.step {
         None => {
             arguments.efforts.sort();
-            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
+            let selection = SelectedCorpusTests::new(&projects, &places, arguments.sample.map(usize::from))?;
             print!(
                 "{}",
-                report::report(&selection, arguments.half, &arguments.efforts, &arguments.seeds)?
+                report::run_corpus_and_report(&selection, arguments.half, &arguments.efforts, &arguments.seeds)?
             );
         }
         Some(Step::Ablation { mut rules, seed }) => {
             if rules.is_empty() {
                 rules.extend(Rule::ALL.map(|(_, name)| name.to_owned()));
             }
-            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
-            print!("{}", ablation::report(&selection, &rules, seed)?);
+            let selection = SelectedCorpusTests::new(&projects, &places, arguments.sample.map(usize::from))?;
+            print!("{}", ablation::run_ablation_study(&selection, &rules, seed)?);
         }
         Some(Step::Hunt) => {
-            let selection = Selection::new(&projects, &places, arguments.sample.map(usize::from))?;
-            print!("{}", single::report(&selection, &places)?);
+            let selection = SelectedCorpusTests::new(&projects, &places, arguments.sample.map(usize::from))?;
+            print!("{}", single::hunt_each_bug_and_report(&selection, &places)?);
         }
-        Some(Step::Try) => Workspace::open_all(&projects, &places, &[Build::Native])?
-            .iter()
-            .try_for_each(try_tests)?,
+        Some(Step::Try) => {
+            ProjectBuildDirectory::prepare_and_build_all(&projects, &places, &[BuildInstrumentation::Native])?
+                .iter()
+                .try_for_each(run_unmutated_tests_once)?
+        }
         Some(Step::Label { candidates, survivors }) => {
-            let builds = [Build::Native, Build::Tsan22, Build::Tsan23, Build::Deadheat];
-            label_each(&Workspace::open_all(&projects, &places, &builds)?, |labelling| {
-                if survivors {
-                    labelling.hunt_survivors(Rejection::Survives)?;
-                }
-                labelling.label(candidates)
-            })?;
+            let builds = [
+                BuildInstrumentation::Native,
+                BuildInstrumentation::Tsan22,
+                BuildInstrumentation::Tsan23,
+                BuildInstrumentation::Deadheat,
+            ];
+            classify_mutants_of_each_project(
+                &ProjectBuildDirectory::prepare_and_build_all(&projects, &places, &builds)?,
+                |labelling| {
+                    if survivors {
+                        labelling.run_deadheat_on_rejected_mutants(MutantRejectionReason::Survives)?;
+                    }
+                    labelling.label_tests_and_mutants(candidates)
+                },
+            )?;
         }
         Some(Step::Peers) => {
-            let builds = [Build::Native, Build::Tsan22, Build::Tsan23];
-            label_each(&Workspace::open_all(&projects, &places, &builds)?, |labelling| {
-                labelling.run_peers()
-            })?;
+            let builds = [
+                BuildInstrumentation::Native,
+                BuildInstrumentation::Tsan22,
+                BuildInstrumentation::Tsan23,
+            ];
+            classify_mutants_of_each_project(
+                &ProjectBuildDirectory::prepare_and_build_all(&projects, &places, &builds)?,
+                |labelling| labelling.run_missing_peer_trials(),
+            )?;
         }
     }
     Ok(())
@@ -140,8 +156,8 @@ fn execute(mut arguments: Arguments) -> Result<()> {
 
 impl Arguments {
     /// Scores, hunts and ablations use the projects of one half, and the other steps those of both.
-    fn selected_projects(&self) -> Result<Vec<Project>> {
-        let mut projects = project::load_all()?;
+    fn selected_projects(&self) -> Result<Vec<CorpusProject>> {
+        let mut projects = project::load_all_projects()?;
         match self.step {
             None | Some(Step::Hunt) => projects.retain(|project| project.half == self.half),
             Some(Step::Ablation { .. }) => projects.retain(|project| project.half == Half::Tuning),
@@ -161,14 +177,17 @@ impl Arguments {
 }
 
 /// Does a step of the labelling for each project, and prints how many bugs it has then.
-fn label_each(workspaces: &[Workspace<'_>], step: impl Fn(&Labelling<'_>) -> Result<()> + Sync) -> Result<()> {
+fn classify_mutants_of_each_project(
+    workspaces: &[ProjectBuildDirectory<'_>],
+    step: impl Fn(&MutantBugClassifier<'_>) -> Result<()> + Sync,
+) -> Result<()> {
     workspaces.iter().par_bridge().try_for_each(|workspace| {
-        let (name, labelling) = (&workspace.project.name, Labelling::new(workspace)?);
+        let (name, labelling) = (&workspace.project.name, MutantBugClassifier::new(workspace)?);
         step(&labelling).context(name.clone())?;
-        let labels = labelling.labels();
+        let labels = labelling.lock_labels();
         println!(
             "{name}: {} bugs, {} other candidates",
-            labels.bugs().count(),
+            labels.confirmed_bugs().count(),
             labels.rejected.len()
         );
         Ok(())
@@ -176,10 +195,13 @@ fn label_each(workspaces: &[Workspace<'_>], step: impl Fn(&Labelling<'_>) -> Res
 }
 
 /// Prints whether each test passes, and its time. That helps to choose the tests of a recipe.
-fn try_tests(workspace: &Workspace<'_>) -> Result<()> {
+fn run_unmutated_tests_once(workspace: &ProjectBuildDirectory<'_>) -> Result<()> {
     for test in &workspace.project.tests {
-        let (launch, start) = (workspace.launch(Build::Native, test, None)?, std::time::Instant::now());
-        let run = repeat::run(&launch, repeat::Pace::UNKNOWN, &|| false)?;
+        let (launch, start) = (
+            workspace.test_command(BuildInstrumentation::Native, test, None)?,
+            std::time::Instant::now(),
+        );
+        let run = repeat::run_test_once(&launch, repeat::TestRunTime::ASSUMED_IF_UNMEASURED, &|| false)?;
         let (name, wall) = (&workspace.project.name, start.elapsed().as_secs_f64());
         let end = if run.has_failed { "FAILS" } else { "passes" };
         println!("{name}: {test}: {end} after {wall:.3} s, {:.3} CPU s", run.cpu);

@@ -5,13 +5,13 @@ use super::measure::Sample;
 /// The purpose for which a kernel (a small benchmark program) is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// One of the four compute kernels.
+    /// The benchmark program is one of the four that mostly compute.
     Compute,
-    /// The kernel only compares the cost of race detection (phase 1) with that of ThreadSanitizer.
+    /// The benchmark program only compares the cost of race detection with that of ThreadSanitizer.
     Checks,
-    /// The kernel measures the cost of a lock in a run without deadheat's scheduler.
+    /// The benchmark program measures the cost of a lock in a run without deadheat's scheduler.
     Lock,
-    /// The kernel compares the cost of a hunt's first run with that of ThreadSanitizer.
+    /// The benchmark program compares the cost of the first run of `deadheat hunt` with that of ThreadSanitizer.
     Atomics,
 }
 
@@ -44,12 +44,14 @@ pub enum Mode {
     Run1,
     /// The second detection run, which records the statements that access the granules that the first one flagged.
     Run2,
-    /// A hunt's first run: like `Run1`, but with reads-from edges and under the policy of the edge search.
+    /// The first run of `deadheat hunt`: like `Run1`, but it also tracks which write each read observes, and uses the scheduling policy
+    /// that records conflicting operations for later runs to reorder.
     First,
 }
 
 impl Mode {
-    /// All modes, in the order of the table. Run 2 needs what run 1 of the same round found.
+    /// All modes, in the order of the table of results. `Run2` must follow `Run1`, since it needs the memory granules that `Run1` flagged
+    /// in the same round.
     pub const ALL: [Mode; 8] = [
         Mode::Native,
         Mode::OneCore,
@@ -61,7 +63,8 @@ impl Mode {
         Mode::First,
     ];
 
-    /// The modes whose times can differ from each other by less than two runs of a single mode do on a shared host.
+    /// The modes whose run times are so close together that, on a shared host, the difference can be smaller than the noise between two
+    /// runs of one mode.
     pub(super) const CLOSE: [Mode; 4] = [Mode::Native, Mode::OneCore, Mode::Off, Mode::Phase2];
 
     /// The name of the mode in the table of results.
@@ -79,7 +82,7 @@ impl Mode {
     }
 }
 
-/// What was measured of one kernel.
+/// The measurements of one kernel (a small benchmark program) in all modes.
 pub struct Measured {
     /// The name of the kernel.
     pub kernel: &'static str,

@@ -14,7 +14,7 @@ use crate::layout::{self, part};
 use crate::process;
 
 /// The median measurements of one program: one row of the table.
-struct Row {
+struct ProgramCostComparison {
     name: String,
     /// The CPU seconds under ThreadSanitizer and under deadheat. `memory` has the peak memory in the same order.
     cpu: [f64; 2],
@@ -23,7 +23,8 @@ struct Row {
     ratio: f64,
 }
 
-/// Measures the chosen programs, or all. Returns their table, unless none is chosen.
+/// Measures the chosen programs (or all) under ThreadSanitizer and under `deadheat hunt --effort quick`. Returns the table of results, or
+/// `None` if no program was measured.
 pub fn measure(directory: &Path, chosen: Option<&[&str]>, runs: usize) -> Result<Option<String>, Box<dyn Error>> {
     let entries = fs::read_dir(layout::root().join("benches/synchronising"))?;
     let mut sources = entries
@@ -34,16 +35,21 @@ pub fn measure(directory: &Path, chosen: Option<&[&str]>, runs: usize) -> Result
     for source in &sources {
         let name = source.file_stem().unwrap_or_default().to_string_lossy();
         if chosen.is_none_or(|names| names.contains(&&*name)) {
-            rows.push(measure_program(&name, source, directory, runs)?);
+            rows.push(measure_under_both_tools(&name, source, directory, runs)?);
         }
     }
-    Ok((!rows.is_empty()).then(|| table(&rows)))
+    Ok((!rows.is_empty()).then(|| format_comparison_table(&rows)))
 }
 
-fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> Result<Row, Box<dyn Error>> {
+fn measure_under_both_tools(
+    name: &str,
+    source: &Path,
+    directory: &Path,
+    runs: usize,
+) -> Result<ProgramCostComparison, Box<dyn Error>> {
     let [tsan, deadheat, store, output] =
         ["tsan", "deadheat", "store", "output"].map(|end| directory.join(format!("{name}.{end}")));
-    build(source, &tsan, &deadheat)?;
+    build_for_tsan_and_deadheat(source, &tsan, &deadheat)?;
     let [mut under_tsan, mut hunt] = [tsan, layout::dist().join(part::TOOL)].map(|program| {
         let mut command = Command::new("taskset");
         command.args(["-c", CORE]).arg(program);
@@ -63,7 +69,7 @@ fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> 
         rounds.extend((round > 0).then_some(samples));
     }
     let middle = |of: &dyn Fn(&[Sample; 2]) -> f64| median(rounds.iter().map(of).collect());
-    Ok(Row {
+    Ok(ProgramCostComparison {
         name: name.into(),
         cpu: [0, 1].map(|tool| middle(&|round| round[tool].cpu)),
         memory: [0, 1].map(|tool| middle(&|round| round[tool].memory)),
@@ -71,7 +77,7 @@ fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> 
     })
 }
 
-fn build(source: &Path, tsan: &Path, deadheat: &Path) -> Result<(), String> {
+fn build_for_tsan_and_deadheat(source: &Path, tsan: &Path, deadheat: &Path) -> Result<(), String> {
     let (compiler, driver, flags, sanitizer) = match source.extension().and_then(|extension| extension.to_str()) {
         Some("rs") => ("rustc", "rustc", "--edition=2021 -O", RUST_TSAN_FLAGS),
         Some("cpp") => ("clang++-22", "c++", "-std=c++20 -O2 -pthread", "-fsanitize=thread"),
@@ -93,9 +99,9 @@ fn build(source: &Path, tsan: &Path, deadheat: &Path) -> Result<(), String> {
     Ok(())
 }
 
-fn table(rows: &[Row]) -> String {
+fn format_comparison_table(rows: &[ProgramCostComparison]) -> String {
     let mut text = "| program | TSan, s | `--effort quick`, s | ratio | TSan, MB | deadheat, MB |\n|---|---:|---:|---:|---:|---:|\n".to_owned();
-    for Row {
+    for ProgramCostComparison {
         name,
         cpu,
         memory,

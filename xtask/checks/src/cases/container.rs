@@ -13,7 +13,7 @@ pub struct Container {
 }
 
 impl Container {
-    /// Copies the installation that `tool` belongs to.
+    /// Creates the temporary directory, and copies into it the deadheat installation that the executable `tool` belongs to.
     pub fn new(tool: &Path) -> Result<Container, Box<dyn std::error::Error>> {
         let root = std::env::temp_dir().join(format!("deadheat-cases-{}", std::process::id()));
         fs::create_dir(&root)?;

@@ -4,24 +4,27 @@ use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 use std::{fs, io};
 
-use super::passed::Passed;
+use super::passed::PassedCheckCache;
 use crate::queue::Status;
 use crate::{layout, process};
 
 /// The path of the script that checks the runtime's borrows, relative to the repository's root.
-pub const SCRIPT: &str = "xtask/borrows.py";
+pub const BORROW_CHECK_SCRIPT: &str = "xtask/borrows.py";
 
 /// Checks that no borrow of the runtime's state can conflict with another, or outlive a thread switch.
 /// Sources that passed the last time are not checked again.
-pub fn check() -> Result<(), String> {
-    let sources = sources().map_err(|error| format!("the runtime's sources: {error}\n"))?;
-    Passed::open("borrows", &mut Command::new("rustc"), SCRIPT)?.check(sources, || match check_mir() {
-        Status::Failed(output) => Err(output),
-        _ => Ok(()),
-    })
+pub fn check_runtime_borrows() -> Result<(), String> {
+    let sources = read_runtime_sources().map_err(|error| format!("the runtime's sources: {error}\n"))?;
+    PassedCheckCache::open_for_check("borrows", &mut Command::new("rustc"), BORROW_CHECK_SCRIPT)?.check_unless_cached(
+        sources,
+        || match run_borrow_script_on_mir() {
+            Status::Failed(output) => Err(output),
+            _ => Ok(()),
+        },
+    )
 }
 
-fn sources() -> io::Result<Vec<(Vec<u8>, String)>> {
+fn read_runtime_sources() -> io::Result<Vec<(Vec<u8>, String)>> {
     let (root, mut files) = (layout::root(), BTreeSet::new());
     super::collect_rust_files(&root, &root.join("crates/runtime/src"), &mut files)?;
     files
@@ -30,7 +33,7 @@ fn sources() -> io::Result<Vec<(Vec<u8>, String)>> {
         .collect()
 }
 
-fn check_mir() -> Status {
+fn run_borrow_script_on_mir() -> Status {
     let mut cargo = process::cargo();
     cargo.args([
         "rustc",
@@ -53,7 +56,11 @@ fn check_mir() -> Status {
         Err(error) => return Status::Failed(format!("cargo: {error}\n")),
     };
     let mir = compiler.stdout.take().map_or_else(Stdio::null, Stdio::from);
-    let checked = Status::of_command(Command::new("python3").arg(layout::root().join(SCRIPT)).stdin(mir));
+    let checked = Status::from_running_command(
+        Command::new("python3")
+            .arg(layout::root().join(BORROW_CHECK_SCRIPT))
+            .stdin(mir),
+    );
     match compiler.wait() {
         Ok(status) if status.success() => checked,
         _ => Status::Failed("the runtime's MIR could not be made\n".into()),

@@ -9,42 +9,42 @@ use crate::{layout, process};
 
 /// A line of cargo's JSON output that carries a diagnostic.
 #[derive(Deserialize)]
-struct Line {
-    message: Diagnostic,
+struct CargoDiagnosticLine {
+    message: ClippyDiagnostic,
 }
 
 #[derive(Deserialize)]
-struct Diagnostic {
+struct ClippyDiagnostic {
     level: String,
     rendered: String,
-    spans: Vec<Span>,
+    spans: Vec<ClippyDiagnosticSpan>,
 }
 
 #[derive(Deserialize)]
-struct Span {
+struct ClippyDiagnosticSpan {
     file_name: String,
     is_primary: bool,
-    expansion: Option<Box<Expansion>>,
+    expansion: Option<Box<ClippyMacroExpansion>>,
 }
 
-/// The macro call that produced a span.
+/// The macro call from which the code of a diagnostic was expanded, as given in cargo's JSON output.
 #[derive(Deserialize)]
-struct Expansion {
-    span: Span,
+struct ClippyMacroExpansion {
+    span: ClippyDiagnosticSpan,
 }
 
-impl Span {
+impl ClippyDiagnosticSpan {
     /// Whether the code was written in one of these files. Code from another crate's macro belongs to its caller.
-    fn is_in(&self, files: &BTreeSet<String>) -> bool {
+    fn originates_in_files(&self, files: &BTreeSet<String>) -> bool {
         match &self.expansion {
-            Some(call) if self.file_name.starts_with(['/', '<']) => call.span.is_in(files),
-            _ => files.contains(&normalized(&self.file_name)),
+            Some(call) if self.file_name.starts_with(['/', '<']) => call.span.originates_in_files(files),
+            _ => files.contains(&resolve_parent_components(&self.file_name)),
         }
     }
 }
 
 /// Resolves `..`, which appears in the names of modules with a `#[path]` attribute.
-fn normalized(path: &str) -> String {
+fn resolve_parent_components(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/') {
         match part {
@@ -71,7 +71,7 @@ pub fn cargo_with_clippy() -> Command {
 ///
 /// Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
 /// Examples and benchmarks are modules of their crate's integration tests, so they are checked but not linked.
-pub fn build() -> Command {
+pub fn lint_and_build_tests_command() -> Command {
     let mut cargo = cargo_with_clippy();
     cargo.args([
         "build",
@@ -84,22 +84,32 @@ pub fn build() -> Command {
 }
 
 /// Runs `cargo`, and returns the distinct warnings in `files` and compile errors in any file, as text, together with cargo's whole output.
-pub fn warnings(mut cargo: Command, files: &BTreeSet<String>) -> Result<(BTreeSet<String>, String), String> {
+pub fn run_and_collect_warnings(
+    mut cargo: Command,
+    files: &BTreeSet<String>,
+) -> Result<(BTreeSet<String>, String), String> {
     let output = cargo.stderr(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("clippy: {error}"))?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let found = select(&text, files);
+    let found = relevant_diagnostics(&text, files);
     if !output.status.success() {
         return Err(format!("{}the tests do not compile", String::from_iter(found)));
     }
     Ok((found, text))
 }
 
-fn select(json_lines: &str, files: &BTreeSet<String>) -> BTreeSet<String> {
-    let lines = json_lines.lines().filter_map(|l| serde_json::from_str::<Line>(l).ok());
+fn relevant_diagnostics(json_lines: &str, files: &BTreeSet<String>) -> BTreeSet<String> {
+    let lines = json_lines
+        .lines()
+        .filter_map(|l| serde_json::from_str::<CargoDiagnosticLine>(l).ok());
     lines
         .map(|line| line.message)
-        .filter(|d| d.level == "error" || d.spans.iter().any(|span| span.is_primary && span.is_in(files)))
+        .filter(|d| {
+            d.level == "error"
+                || d.spans
+                    .iter()
+                    .any(|span| span.is_primary && span.originates_in_files(files))
+        })
         .map(|diagnostic| diagnostic.rendered)
         .collect()
 }
@@ -116,7 +126,7 @@ mod tests {
     fn is_selected(level: &str, span: Value) -> bool {
         let line = json!({"message": {"level": level, "rendered": "text", "spans": [span]}});
         let output = format!("{{\"reason\":\"compiler-artifact\"}}\n{line}\n");
-        !select(&output, &BTreeSet::from(["src/new.rs".to_string()])).is_empty()
+        !relevant_diagnostics(&output, &BTreeSet::from(["src/new.rs".to_string()])).is_empty()
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The tests of the test programs that cargo has built, one task for each.
+//! Lists the tests in the test executables that cargo has built, and makes a task for the queue of each.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -12,32 +12,35 @@ use crate::queue::{Status, Task};
 
 /// A line of cargo's JSON output that names a built executable.
 #[derive(Deserialize)]
-struct Artifact {
+struct BuiltExecutable {
     executable: PathBuf,
     manifest_path: PathBuf,
-    target: Target,
-    profile: Profile,
+    target: BuiltExecutableTarget,
+    profile: BuiltExecutableProfile,
 }
 
 #[derive(Deserialize)]
-struct Target {
+struct BuiltExecutableTarget {
     name: String,
     kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
-struct Profile {
+struct BuiltExecutableProfile {
     test: bool,
 }
 
-impl Artifact {
-    fn package(&self) -> &Path {
+impl BuiltExecutable {
+    fn package_directory(&self) -> &Path {
         self.manifest_path.parent().unwrap_or(Path::new("."))
     }
 
     /// The prefix of this program's task names: the package's folder, and `unit` or the name of the integration test program.
-    fn name(&self) -> String {
-        let folder = self.package().strip_prefix(layout::root()).unwrap_or(self.package());
+    fn task_name_prefix(&self) -> String {
+        let folder = self
+            .package_directory()
+            .strip_prefix(layout::root())
+            .unwrap_or(self.package_directory());
         let folder = folder.strip_prefix("crates").unwrap_or(folder).display();
         match self.target.kind == ["test"] {
             true => format!("{folder} {}", self.target.name),
@@ -45,37 +48,38 @@ impl Artifact {
         }
     }
 
-    fn list(&self, options: &[&str]) -> Result<BTreeSet<String>, String> {
+    fn list_test_names(&self, options: &[&str]) -> Result<BTreeSet<String>, String> {
         let mut command = Command::new(&self.executable);
         let listing = process::output(command.args(["--list", "--format=terse"]).args(options))?;
         let names = listing.lines().filter_map(|line| line.strip_suffix(": test"));
         Ok(names.map(str::to_owned).collect())
     }
 
-    fn task(&self, test: &str, dist: &Path) -> Task<'static> {
+    fn task_for_test(&self, test: &str, dist: &Path) -> Task<'static> {
         let mut command = Command::new(&self.executable);
         command.args(["--exact", "--nocapture", test]);
-        command.current_dir(self.package());
-        command.env("CARGO_MANIFEST_DIR", self.package());
+        command.current_dir(self.package_directory());
+        command.env("CARGO_MANIFEST_DIR", self.package_directory());
         command.env("DEADHEAT_DIST", dist);
         command.env("DEADHEAT_TEST_TOOL", dist.join(part::TOOL));
-        let name = format!("{} {test}", self.name());
-        Task::new(name, move || Status::of_command(&mut command))
+        let name = format!("{} {test}", self.task_name_prefix());
+        Task::new(name, move || Status::from_running_command(&mut command))
     }
 }
 
-fn test_programs(cargo_output: &str) -> impl Iterator<Item = Artifact> {
+fn parse_test_executables(cargo_output: &str) -> impl Iterator<Item = BuiltExecutable> {
     let artifacts = cargo_output.lines().filter_map(|line| serde_json::from_str(line).ok());
-    artifacts.filter(|artifact: &Artifact| artifact.profile.test)
+    artifacts.filter(|artifact: &BuiltExecutable| artifact.profile.test)
 }
 
-/// A task for each test that is not marked `#[ignore]`. They use the installation in `dist`.
-pub fn tasks(cargo_output: &str, dist: &Path) -> Result<Vec<Task<'static>>, String> {
+/// A task for each Rust test that is not marked `#[ignore]`, in the executables that `cargo_output` names. The tests use the deadheat
+/// installation in `dist`.
+pub fn tasks_for_rust_tests(cargo_output: &str, dist: &Path) -> Result<Vec<Task<'static>>, String> {
     let (mut tasks, mut all_ignored) = (Vec::new(), 0);
-    for program in test_programs(cargo_output) {
-        let (all, ignored) = (program.list(&[])?, program.list(&["--ignored"])?);
+    for program in parse_test_executables(cargo_output) {
+        let (all, ignored) = (program.list_test_names(&[])?, program.list_test_names(&["--ignored"])?);
         all_ignored += ignored.len();
-        tasks.extend(all.difference(&ignored).map(|test| program.task(test, dist)));
+        tasks.extend(all.difference(&ignored).map(|test| program.task_for_test(test, dist)));
     }
     let count = tasks.len();
     println!("listed {count} Rust tests, and {all_ignored} that only `make test-full` runs");
@@ -104,7 +108,7 @@ mod tests {
             artifact("test", Some(&own), true),
             json!({"reason": "build-finished"}).to_string(),
         ];
-        let tasks = tasks(&lines.join("\n"), Path::new("dist")).unwrap();
+        let tasks = tasks_for_rust_tests(&lines.join("\n"), Path::new("dist")).unwrap();
         let this = "test::programs::tests::each_test_of_each_test_program_is_a_task";
         let names = Vec::from_iter(tasks.iter().filter_map(|task| task.name.strip_suffix(this)));
         assert_eq!(names, ["wire unit ", "wire integration "]);
@@ -112,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_missing_program_is_an_error() {
-        assert!(tasks(&artifact("lib", Some(Path::new("/missing")), true), Path::new("dist")).is_err());
+        assert!(tasks_for_rust_tests(&artifact("lib", Some(Path::new("/missing")), true), Path::new("dist")).is_err());
     }
 
     fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -11,11 +11,11 @@ use deadheat_explore::Next;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// A new input first gets a time limit of this many times the run time of the user's input, and at least [`MIN_LIMIT`].
-const FACTOR: u32 = 20;
-const MIN_LIMIT: Duration = Duration::from_secs(1);
+/// A new input first gets a time limit of this many times the run time of the user's input, and at least [`MIN_SHORT_TIMEOUT`].
+const SHORT_TIMEOUT_FACTOR: u32 = 20;
+const MIN_SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// While other inputs are left, slow ones get at most 1/N of the time.
-const SHARE: u32 = 4;
+const SLOW_INPUT_TIME_DIVISOR: u32 = 4;
 
 #[derive(Default)]
 pub(super) struct SlowInputs {
@@ -27,7 +27,7 @@ pub(super) struct SlowInputs {
 }
 
 impl SlowInputs {
-    pub fn count(&self) -> usize {
+    pub fn postponed_count(&self) -> usize {
         self.waiting.len()
     }
 
@@ -38,7 +38,8 @@ impl SlowInputs {
 }
 
 impl Explorer<'_> {
-    /// The inputs that wait for their run, other than those of branch flips, which the search can make again.
+    /// The generated inputs that have not been run yet: postponed slow ones and queued argument combinations. Inputs from branch flips are
+    /// left out, because the solver search can generate them again.
     pub(super) fn waiting_inputs(&self) -> impl Iterator<Item = &Program> {
         let edited = self.slow.waiting.iter().filter(|(_, flip)| flip.is_none());
         edited.map(|(program, _)| program).chain(&self.editing.combinations.due)
@@ -52,8 +53,12 @@ impl Explorer<'_> {
 
     /// Derives the short time limit for new inputs from the run time of the user's input.
     pub(super) fn set_short_limit(&mut self, given: &Traced) {
-        let limit = given.iter().flatten().next().map(|run| run.elapsed * FACTOR);
-        let limit = limit.map(|limit| limit.max(MIN_LIMIT));
+        let limit = given
+            .iter()
+            .flatten()
+            .next()
+            .map(|run| run.elapsed * SHORT_TIMEOUT_FACTOR);
+        let limit = limit.map(|limit| limit.max(MIN_SHORT_TIMEOUT));
         self.slow.limit = limit.filter(|limit| self.may_postpone() && *limit < self.symbolic.limit());
     }
 
@@ -70,7 +75,7 @@ impl Explorer<'_> {
     pub(super) fn run_slow_input(&mut self, left: bool) -> bool {
         // One symbolic run and two for detection.
         let cost = self.symbolic.limit() * 3;
-        if self.stop() || left && (self.slow.spent + cost) * SHARE > self.budget.elapsed() {
+        if self.stop() || left && (self.slow.spent + cost) * SLOW_INPUT_TIME_DIVISOR > self.budget.elapsed() {
             return false;
         }
         let Some((program, flip)) = self.slow.waiting.pop_front() else {

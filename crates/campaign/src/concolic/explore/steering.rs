@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 
 /// The distance to a goal that is assumed for a branch in a library, which is not in the control-flow graph. Distances are compared by
 /// their logarithms, so that flips which were tried less often still get chosen.
-const LIBRARY_DISTANCE: u32 = 5;
-/// The maximum number of memory ranges (windows) in which runs record accesses; see `concolic/sharing.rs` in `runtime`.
-const MAX_WINDOWS: usize = 8;
+const LIBRARY_BRANCH_DISTANCE_TO_GOAL: u32 = 5;
+/// The maximum number of memory ranges around symbolic addresses in which runs record accesses; see `concolic/sharing.rs` in `runtime`.
+const MAX_MONITORED_MEMORY_RANGES: usize = 8;
 
 /// The data from multithreaded runs that steers the input search toward code that has not run concurrently yet.
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(super) struct Steering {
     has_threads: bool,
     goals: Vec<Node>,
     /// The input count at which distances to goals may be recomputed. That takes long in a large program, so the intervals grow.
-    due: usize,
+    next_update_at_input_count: usize,
     /// The memory ranges (windows) in which later runs record accesses at concrete addresses.
     pub windows: BTreeSet<Vec<u8>>,
 }
@@ -35,7 +35,7 @@ impl Steering {
     pub(super) fn watch(&mut self, trace: &Trace) -> bool {
         let before = self.windows.len();
         for (_, window) in trace.notes(note::WINDOW) {
-            if self.windows.len() < MAX_WINDOWS {
+            if self.windows.len() < MAX_MONITORED_MEMORY_RANGES {
                 self.windows.insert(window.to_vec());
             }
         }
@@ -44,7 +44,8 @@ impl Steering {
 }
 
 impl Explorer<'_> {
-    /// Records a run whose coverage has been counted, and recomputes the search's distances if the goals have changed.
+    /// Records which branches a run executed while it had a second thread. If that changes the uncovered branch edges that the search aims
+    /// at, recomputes the distances to them. The run's coverage must have been counted already.
     pub(super) fn steer(&mut self, trace: &Trace, has_threads: bool) {
         let steering = &mut self.steering;
         let rows = trace.notes(note::CONCURRENT).flat_map(|(_, rows)| rows.as_chunks().0);
@@ -52,7 +53,7 @@ impl Explorer<'_> {
             .concurrent
             .extend(rows.map(|row| u32::from_le_bytes(*row) as usize));
         steering.has_threads |= has_threads;
-        if !self.options.warnings.is_empty() || self.inputs.len() < steering.due {
+        if !self.options.warnings.is_empty() || self.inputs.len() < steering.next_update_at_input_count {
             return;
         }
         let branches = steering
@@ -65,7 +66,7 @@ impl Explorer<'_> {
         if goals == steering.goals {
             return;
         }
-        steering.due = self.inputs.len() * 3 / 2 + 4;
+        steering.next_update_at_input_count = self.inputs.len() * 3 / 2 + 4;
         let flow = steering.flow.get_or_insert_with(|| flow_of(&self.how.flavour));
         let distances = flow.distances(goals.iter().copied(), u32::MAX);
         steering.goals = goals;
@@ -74,7 +75,7 @@ impl Explorer<'_> {
             .map(|(side, node)| (side, rounded(node)))
             .collect();
         match near.iter().any(|(_, distance)| *distance != u32::MAX) {
-            true => self.search.aim(near, LIBRARY_DISTANCE),
+            true => self.search.aim(near, LIBRARY_BRANCH_DISTANCE_TO_GOAL),
             false => self.search.aim([], u32::MAX),
         }
     }

@@ -11,7 +11,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::Path;
 
 /// The maximum number of dictionary words that are read from each list: that of the program's own code and that of its dependencies.
-const MAX_WORDS: usize = 4_000;
+const MAX_DICTIONARY_WORDS: usize = 4_000;
 
 /// A part of an input that can be changed as a byte string: standard input, a file, a variable or an argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) enum Text {
 
 impl Text {
     /// The part of the input whose contents or length the symbolic source `number` stands for in this path.
-    pub(super) fn of_source(number: u32, path: &RunPath) -> Option<Text> {
+    pub(super) fn from_symbolic_source(number: u32, path: &RunPath) -> Option<Text> {
         let number = source::of_length(number).unwrap_or(number);
         let name = || path.names.get(&number).cloned();
         match source::split(number) {
@@ -43,7 +43,10 @@ impl Text {
     pub(super) fn all(path: &RunPath) -> Vec<Text> {
         let sources = path.values.keys().map(|symbol| symbol.source);
         let sources: BTreeSet<u32> = sources.map(|n| source::of_length(n).unwrap_or(n)).collect();
-        sources.into_iter().filter_map(|n| Text::of_source(n, path)).collect()
+        sources
+            .into_iter()
+            .filter_map(|n| Text::from_symbolic_source(n, path))
+            .collect()
     }
 
     pub(super) fn is_stream(&self) -> bool {
@@ -87,8 +90,8 @@ impl Text {
     }
 }
 
-/// The words of the program's own code and those of its dependencies, as its symbolic build lists them (`pass`,
-/// `concolic/words.rs`).
+/// Reads the dictionary words for mutation from the symbolic build at `flavour`: those of the program's own code, and those of its
+/// dependencies. The compiler pass lists them (`pass`, `concolic/words.rs`).
 pub(super) fn words(flavour: &Path) -> [Vec<Vec<u8>>; 2] {
     let bytes = std::fs::read(flavour).unwrap_or_default();
     let elf = object::File::parse(&*bytes).ok();
@@ -96,6 +99,10 @@ pub(super) fn words(flavour: &Path) -> [Vec<Vec<u8>>; 2] {
         let data = elf.as_ref().and_then(|elf| elf.section_by_name(name)?.data().ok());
         let words = data.unwrap_or_default().split(|byte| *byte == 0);
         let words: BTreeSet<&[u8]> = words.filter(|word| !word.is_empty()).collect();
-        words.into_iter().take(MAX_WORDS).map(<[u8]>::to_vec).collect()
+        words
+            .into_iter()
+            .take(MAX_DICTIONARY_WORDS)
+            .map(<[u8]>::to_vec)
+            .collect()
     })
 }

@@ -9,7 +9,7 @@ use deadheat_wire::flow::is_dependency;
 use std::collections::BTreeSet;
 
 /// The thread count above which runs are not distinguished: the main thread and two that race with each other.
-pub(super) const ENOUGH_THREADS: u32 = 3;
+pub(super) const MAX_COUNTED_THREADS: u32 = 3;
 
 pub(super) struct ThreadedEdges {
     /// For each branch edge, indexed like a run's hit counters, the highest thread count of a run that took it.
@@ -19,7 +19,7 @@ pub(super) struct ThreadedEdges {
 
 impl ThreadedEdges {
     pub fn new(coverage: &Coverage) -> ThreadedEdges {
-        let initial = |file: &str| if is_dependency(file) { ENOUGH_THREADS } else { 1 };
+        let initial = |file: &str| if is_dependency(file) { MAX_COUNTED_THREADS } else { 1 };
         let edges = coverage.branches.iter().flat_map(|branch| [initial(&branch.file); 2]);
         ThreadedEdges {
             threads: edges.collect(),
@@ -29,7 +29,7 @@ impl ThreadedEdges {
 
     /// Records the run of an input, and chooses the input if it took some edge with more threads than any earlier run.
     pub fn add(&mut self, input: usize, hits: &[u8], threads: u32) {
-        let threads = threads.min(ENOUGH_THREADS);
+        let threads = threads.min(MAX_COUNTED_THREADS);
         for (most, hits) in self.threads.iter_mut().zip(hits) {
             if *hits != 0 && *most < threads {
                 *most = threads;
@@ -43,7 +43,7 @@ impl ThreadedEdges {
         self.chosen.extend(inputs);
     }
 
-    pub fn chosen(&self) -> impl Iterator<Item = usize> {
+    pub fn inputs_chosen_for_more_schedules(&self) -> impl Iterator<Item = usize> {
         self.chosen.iter().copied()
     }
 

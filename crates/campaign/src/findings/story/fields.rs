@@ -7,8 +7,8 @@ use deadheat_report::trace::FieldAt;
 use deadheat_wire::record::{Memory, Step};
 use std::collections::BTreeSet;
 
-/// Names the heap fields that these events access and those of the locks that their threads hold. The last step at an address determines
-/// its type.
+/// Finds the field names of the heap addresses that these trace events access, and of the locks that their threads hold. The last step that
+/// uses an address determines the type of its heap block.
 pub(super) fn of(described: &mut Described<'_>, events: &[Event], steps: &[Step]) -> Vec<FieldAt> {
     let locks = events.iter().flat_map(|event| &event.locks).map(|lock| &lock.name);
     let is_lock = |address: u64| {

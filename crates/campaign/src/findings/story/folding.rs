@@ -18,25 +18,25 @@ pub(super) struct Piece {
     /// Whether the event is described by the name of the called function instead of by its low-level step.
     pub is_inside: bool,
     /// Index of the call's first step that names its object, if there is one so far.
-    pub first: Option<usize>,
-    /// Index of a step of this piece that wakes other threads.
-    pub signal: Option<usize>,
-    /// Whether the call begins in this piece.
+    pub first_step_with_object: Option<usize>,
+    /// The index of a step that wakes other threads, within the part of the call that this event covers.
+    pub waking_step: Option<usize>,
+    /// Whether this event covers the start of the call.
     pub begins: bool,
-    /// Whether the call returns in this piece.
+    /// Whether this event covers the return from the call.
     pub returns: bool,
 }
 
-/// Folds the events of a trace. The steps with the indices in `decisive` always keep an event. With `wrappers`, the user's own lock
-/// functions are folded too, unless a thread is preempted inside one, which may then be at fault.
+/// Merges the trace events inside one library or lock call into one event. The steps with the indices in `decisive` always keep an event.
+/// With `wrappers`, the user's own lock functions are folded too, unless a thread is preempted inside one, which may then be at fault.
 pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers: bool, described: &mut Described<'_>) {
     let decisive: HashSet<usize> = decisive.iter().filter_map(|step| plot.number(*step)).collect();
-    let mut pieces = pieces(&plot.events, steps, &decisive, wrappers, described);
+    let mut pieces = enclosing_user_calls(&plot.events, steps, &decisive, wrappers, described);
     let is_split = |(told, piece): (&Told, &Option<Piece>)| {
         told.part == Part::Interrupted && piece.as_ref().is_some_and(|p| p.call.is_wrapper && !p.begins)
     };
     if plot.events.iter().zip(&pieces).any(is_split) {
-        pieces = self::pieces(&plot.events, steps, &decisive, false, described);
+        pieces = self::enclosing_user_calls(&plot.events, steps, &decisive, false, described);
     }
     let thread = |told: &Told| steps[told.step].thread;
     let of_user = plot.events.iter().zip(&pieces).filter(|(_, piece)| piece.is_some());
@@ -50,7 +50,7 @@ pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers
         let (is_decisive, is_wait) = (decisive.contains(&index), told.is_wait(steps));
         let is_kept = match &piece {
             Some(piece) => {
-                piece.begins || piece.returns || piece.signal.is_some() || is_wait || told.part != Part::Whole
+                piece.begins || piece.returns || piece.waking_step.is_some() || is_wait || told.part != Part::Whole
             }
             None => is_wait && last[&thread(told)] == index && of_user.contains(&thread(told)),
         };
@@ -60,9 +60,9 @@ pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers
         let told = Told { piece, ..told.clone() };
         match events
             .last_mut()
-            .filter(|before| thread(before) == thread(&told) && continues(before, &told))
+            .filter(|before| thread(before) == thread(&told) && continues_same_call(before, &told))
         {
-            Some(before) => merge(before, told, is_decisive || is_wait),
+            Some(before) => merge_into_previous_event(before, told, is_decisive || is_wait),
             None => events.push(told),
         }
         numbers.insert(index, events.len() - 1);
@@ -72,16 +72,16 @@ pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers
     plot.of_step = plot.of_step.iter().filter_map(renumber).collect();
 }
 
-fn continues(before: &Told, told: &Told) -> bool {
+fn continues_same_call(before: &Told, told: &Told) -> bool {
     let is_open = matches!(before.part, Part::Whole | Part::Resumed) && told.part != Part::Interrupted;
     is_open && before.piece.is_some() && told.piece.as_ref().is_some_and(|piece| !piece.begins)
 }
 
 /// Merges the event `told` into the preceding event. With `leads`, the merged event is described by the later step.
-fn merge(before: &mut Told, told: Told, leads: bool) {
+fn merge_into_previous_event(before: &mut Told, told: Told, leads: bool) {
     if let (Some(before), Some(piece)) = (&mut before.piece, &told.piece) {
-        (before.first, before.returns) = (piece.first, piece.returns);
-        before.signal = before.signal.or(piece.signal);
+        (before.first_step_with_object, before.returns) = (piece.first_step_with_object, piece.returns);
+        before.waking_step = before.waking_step.or(piece.waking_step);
     }
     if leads {
         (before.step, before.part) = (told.step, told.part);
@@ -89,7 +89,7 @@ fn merge(before: &mut Told, told: Told, leads: bool) {
 }
 
 /// Finds the call in the user's code that each event belongs to, before any are merged. `None` for an event outside the user's code.
-fn pieces(
+fn enclosing_user_calls(
     events: &[Told],
     steps: &[Step],
     decisive: &HashSet<usize>,
@@ -101,7 +101,11 @@ fn pieces(
     let mut latest: HashMap<ThreadId, usize> = HashMap::new();
     for (index, told) in events.iter().enumerate() {
         let step = &steps[told.step];
-        let key = (&step.stack, step.access.is_some(), wrappers && may_be_in_lock(step));
+        let key = (
+            &step.stack,
+            step.access.is_some(),
+            wrappers && may_be_inside_lock_function(step),
+        );
         let (call, is_noise) = calls.entry(key).or_insert_with(|| {
             let stack = described.stack(key.0, key.1);
             // Every lock of Rust's standard library reads this counter, to detect poisoning.
@@ -121,8 +125,8 @@ fn pieces(
         let mut piece = Piece {
             is_inside: is_primitive && call.callee.is_some(),
             call,
-            first: (!is_noise).then_some(told.step),
-            signal: (step.kind == StepKind::Gives && matches!(step.object, Some((ObjectKind::Futex, _))))
+            first_step_with_object: (!is_noise).then_some(told.step),
+            waking_step: (step.kind == StepKind::Gives && matches!(step.object, Some((ObjectKind::Futex, _))))
                 .then_some(told.step),
             begins: true,
             returns: true,
@@ -132,7 +136,7 @@ fn pieces(
             && (earlier.is_inside && piece.is_inside && earlier.call == piece.call)
         {
             earlier.returns = false;
-            piece.first = earlier.first.or(piece.first);
+            piece.first_step_with_object = earlier.first_step_with_object.or(piece.first_step_with_object);
             piece.begins = earlier.begins && events[before].part == Part::Interrupted;
         }
         pieces.push(Some(piece));
@@ -140,7 +144,7 @@ fn pieces(
     pieces
 }
 
-fn may_be_in_lock(step: &Step) -> bool {
+fn may_be_inside_lock_function(step: &Step) -> bool {
     use ObjectKind::*;
     step.access.is_some_and(|access| access.kind.is_atomic())
         || matches!(

@@ -9,23 +9,23 @@ use deadheat_report::object_name::Name;
 use deadheat_wire::record::{Step, StepKind};
 
 /// The description of a trace event in words, with its effect and the name of the object that it uses.
-pub(super) struct Sentence {
+pub(super) struct EventDescription {
     pub does: String,
     pub effect: Option<Effect>,
     pub object: Option<Name>,
 }
 
 /// Describes one trace event. With `torn`, a preempted read-modify-write statement is described as a separate read and write.
-pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Described<'_>) -> Sentence {
+pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Described<'_>) -> EventDescription {
     let step = &steps[told.step];
     let is_torn = torn && step.access.is_some_and(|access| access.kind == SiteKind::ReadWrite);
     let is_torn = is_torn && matches!(told.part, Part::Interrupted | Part::Resumed);
     let piece = told.piece.as_ref().filter(|piece| piece.is_inside && !is_torn);
     let mut sentence = match piece {
-        Some(piece) => of_call(told, piece, steps, described),
-        None => of_step(step, told.is_wait(steps), described),
+        Some(piece) => describe_call(told, piece, steps, described),
+        None => describe_step(step, told.is_wait(steps), described),
     };
-    let object = noun(sentence.object.as_ref());
+    let object = object_noun_phrase(sentence.object.as_ref());
     match told.part {
         Part::Interrupted => {
             sentence.effect = Some(Effect::Preempted);
@@ -41,7 +41,7 @@ pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Descri
     sentence
 }
 
-fn name(step: &Step, described: &mut Described<'_>) -> Option<Name> {
+fn name_of_accessed_object(step: &Step, described: &mut Described<'_>) -> Option<Name> {
     match (step.access, step.object) {
         (Some(access), _) => Some(described.name(access.bytes.start, &step.memory)),
         (_, Some((ObjectKind::Thread, object))) => Some(Name::Text(format!("T{}", object.address))),
@@ -50,7 +50,7 @@ fn name(step: &Step, described: &mut Described<'_>) -> Option<Name> {
 }
 
 /// Formats an object's name so that it can follow a verb in a sentence.
-fn noun(name: Option<&Name>) -> String {
+fn object_noun_phrase(name: Option<&Name>) -> String {
     match name {
         Some(name @ Name::Variable(_)) => name.to_string(),
         Some(address) => format!("object {address}"),
@@ -58,15 +58,15 @@ fn noun(name: Option<&Name>) -> String {
     }
 }
 
-fn of_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described<'_>) -> Sentence {
+fn describe_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described<'_>) -> EventDescription {
     let (callee, is_wait) = (piece.call.callee.as_deref().unwrap_or_default(), told.is_wait(steps));
     let named_by = match piece.call.effect {
         None if is_wait => Some(told.step),
-        None => piece.signal.or(piece.first),
-        Some(_) => piece.first,
+        None => piece.waking_step.or(piece.first_step_with_object),
+        Some(_) => piece.first_step_with_object,
     };
-    let object = named_by.and_then(|step| name(&steps[step], described));
-    let it = noun(object.as_ref());
+    let object = named_by.and_then(|step| name_of_accessed_object(&steps[step], described));
+    let it = object_noun_phrase(object.as_ref());
     // A futex may belong to the thread and not to the object that the user knows.
     let is_known = named_by.is_some_and(|step| !matches!(steps[step].object, Some((ObjectKind::Futex, _))));
     let is_whole = piece.returns || told.part == Part::Interrupted;
@@ -82,14 +82,17 @@ fn of_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described
                 true => format!("calls `{callee}`"),
                 false => format!("continues in `{callee}`"),
             };
-            (does, piece.signal.filter(|_| effect.is_none()).map(|_| Effect::Signals))
+            (
+                does,
+                piece.waking_step.filter(|_| effect.is_none()).map(|_| Effect::Signals),
+            )
         }
     };
-    Sentence { does, effect, object }
+    EventDescription { does, effect, object }
 }
 
-fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentence {
-    let object = name(step, described);
+fn describe_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> EventDescription {
+    let object = name_of_accessed_object(step, described);
     let (does, effect) = match (step.access, step.object) {
         (Some(access), _) if let Some(number) = described.descriptor(access.bytes.start) => {
             let verb = if access.kind.writes() {
@@ -110,10 +113,13 @@ fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentenc
                 SiteKind::Free => "frees",
                 _ => "updates",
             };
-            (format!("{atomically}{verb} {}", noun(object.as_ref())), None)
+            (
+                format!("{atomically}{verb} {}", object_noun_phrase(object.as_ref())),
+                None,
+            )
         }
         (_, Some((kind, _))) => {
-            let (verb, effect) = verb(if is_wait { StepKind::Waits } else { step.kind }, kind);
+            let (verb, effect) = verb_and_effect(if is_wait { StepKind::Waits } else { step.kind }, kind);
             let name = object.as_ref().map(Name::to_string).unwrap_or_default();
             (format!("{verb} {} {name}", kind_of_object(kind)), effect)
         }
@@ -123,10 +129,10 @@ fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentenc
             _ => ("waits".into(), Some(Effect::Waits)),
         },
     };
-    Sentence { does, effect, object }
+    EventDescription { does, effect, object }
 }
 
-fn verb(step: StepKind, object: ObjectKind) -> (&'static str, Option<Effect>) {
+fn verb_and_effect(step: StepKind, object: ObjectKind) -> (&'static str, Option<Effect>) {
     use ObjectKind::*;
     match (step, object) {
         (StepKind::Takes, Mutex | RwLock | SpinLock | PythonLock | LockWord | Stream) => ("locks", Some(Effect::Locks)),

@@ -1,6 +1,6 @@
 //! Hashes the state of the file system, as far as runs could observe it. Timestamps and owners are left out.
 
-use super::digest::{self, Digest};
+use super::digest::{self, Blake3Builder};
 use deadheat_confirm::PerFile;
 use deadheat_wire::usage::FileUse;
 use std::fs::{File, Metadata};
@@ -8,13 +8,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// A footprint that covers more files than this costs too much to check.
-const MAX_FILES: usize = 20_000;
+/// The maximum number of files in a footprint, the list of a test's dependencies. A larger one would cost too much to check for changes.
+const MAX_FOOTPRINT_FILES: usize = 20_000;
 /// The mode bits that are hashed: the file type and the owner's permissions. The others depend on the umask of the checkout.
-const MODE: u32 = 0o170_700;
+const HASHED_MODE_BITS: u32 = 0o170_700;
 
-/// Hashes the files of one footprint.
-pub(super) struct Files<'a> {
+/// Hashes the state of the files that a test's runs used, for the test's footprint.
+pub(super) struct FileStateHasher<'a> {
     contents: &'a PerFile<Option<u128>>,
     /// The canonical paths of the loaded files.
     loaded: Vec<PathBuf>,
@@ -23,10 +23,10 @@ pub(super) struct Files<'a> {
     visited: usize,
 }
 
-impl<'a> Files<'a> {
+impl<'a> FileStateHasher<'a> {
     /// Creates the hasher for one footprint. `contents` caches the hashes of regular files.
-    pub(super) fn new(contents: &'a PerFile<Option<u128>>) -> Files<'a> {
-        Files {
+    pub(super) fn new(contents: &'a PerFile<Option<u128>>) -> FileStateHasher<'a> {
+        FileStateHasher {
             contents,
             loaded: Vec::new(),
             last_change: UNIX_EPOCH,
@@ -35,21 +35,21 @@ impl<'a> Files<'a> {
     }
 
     /// Registers an executable or library that the runs loaded, whose code is hashed separately.
-    pub(super) fn add_loaded(&mut self, path: &Path) -> Option<()> {
-        self.note_change(&path.metadata().ok()?);
+    pub(super) fn register_loaded_binary(&mut self, path: &Path) -> Option<()> {
+        self.update_last_change_time(&path.metadata().ok()?);
         self.loaded.push(path.canonicalize().ok()?);
         Some(())
     }
 
-    fn note_change(&mut self, metadata: &Metadata) {
+    fn update_last_change_time(&mut self, metadata: &Metadata) {
         let changed = UNIX_EPOCH + Duration::new(metadata.ctime().max(0) as u64, metadata.ctime_nsec() as u32);
         self.last_change = self.last_change.max(changed);
     }
 
     /// Hashes what a program can observe by using `path` as `how` says. Returns `None` if that can be anything, as with a pipe.
-    pub(super) fn add_to(&mut self, digest: &mut Digest, path: &Path, how: FileUse) -> Option<()> {
+    pub(super) fn hash_path_into(&mut self, digest: &mut Blake3Builder, path: &Path, how: FileUse) -> Option<()> {
         self.visited += 1;
-        if self.visited > MAX_FILES {
+        if self.visited > MAX_FOOTPRINT_FILES {
             return None;
         }
         digest.add((path, path.read_link().ok()));
@@ -61,9 +61,9 @@ impl<'a> Files<'a> {
             }
         };
         let canonical = path.canonicalize().ok()?;
-        digest.add((&canonical, metadata.mode() & MODE));
+        digest.add((&canonical, metadata.mode() & HASHED_MODE_BITS));
         if how >= FileUse::Contents {
-            self.note_change(&metadata);
+            self.update_last_change_time(&metadata);
         }
         match how {
             FileUse::Existence => {}
@@ -73,7 +73,7 @@ impl<'a> Files<'a> {
                 digest.add(has_size.then_some(metadata.len()));
             }
             _ if metadata.is_file() => {
-                digest.add(self.contents.get(path, || contents(path))?);
+                digest.add(self.contents.get(path, || hash_file_contents(path))?);
             }
             _ if metadata.is_dir() => {
                 let entries = path.read_dir().ok()?.map(|entry| Some(entry.ok()?.path()));
@@ -82,23 +82,23 @@ impl<'a> Files<'a> {
                 digest.add(entries.len());
                 let inner = if how == FileUse::Tree { how } else { FileUse::Existence };
                 for entry in entries {
-                    self.add_to(digest, &entry, inner)?;
+                    self.hash_path_into(digest, &entry, inner)?;
                 }
             }
-            _ if is_kernels(&canonical) => {}
+            _ if is_proc_sys_or_dev_path(&canonical) => {}
             _ => return None,
         }
         Some(())
     }
 }
 
-fn contents(path: &Path) -> Option<u128> {
+fn hash_file_contents(path: &Path) -> Option<u128> {
     let mut hasher = blake3::Hasher::new();
     hasher.update_reader(File::open(path).ok()?).ok()?;
-    Some(digest::shortened(hasher.finalize()))
+    Some(digest::truncate_to_u128(hasher.finalize()))
 }
 
 /// Whether the path is a device, or describes a process or the machine.
-pub(super) fn is_kernels(path: &Path) -> bool {
+pub(super) fn is_proc_sys_or_dev_path(path: &Path) -> bool {
     ["/proc", "/sys", "/dev"].iter().any(|root| path.starts_with(root)) && !path.starts_with("/dev/shm")
 }

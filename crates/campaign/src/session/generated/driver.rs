@@ -1,99 +1,102 @@
-//! Searches the scenarios of one generated test until the planner is finished. A *lead* is a run that shows a possible bug.
+//! Searches the scenarios (sets of concurrent calls) of one generated test until the planner is finished. A *lead* is a run that shows a
+//! possible bug.
 
-use super::lead::{Lead, Sign, Urgency};
-use super::leads::Leads;
-use super::omissions::Omissions;
-use super::searcher::{Search, Searcher};
+use super::lead::{ExaminationUrgency, ScenarioSymptom, SuspiciousRun};
+use super::leads::SuspiciousRunQueue;
+use super::omissions::UncheckedTestParts;
+use super::searcher::{ScenarioSearchResult, ScenarioSearcher};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::Earlier;
-use crate::program::footprint::Footprints;
+use crate::program::footprint::FootprintCalculator;
 use crate::progress::Progress;
-use crate::session::collector::Collector;
+use crate::session::collector::FindingCollector;
 use crate::session::hunt::{Given, hunt_one};
 use deadheat_api::protocol::RUN;
 use deadheat_api::protocol::description::{Description, Domain};
 use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
-use deadheat_confirm::limits::MAX_EXAMINED;
+use deadheat_confirm::limits::MAX_EXAMINED_ITEMS_PER_KIND;
 use deadheat_confirm::{GeneratedTest, RunError, Stage};
 use deadheat_model::weak::MemoryModel;
 use deadheat_model::{MisuseKind, Verdict};
 use deadheat_planner::Effort;
-use deadheat_planner::scenarios::{Known, Patience, ScenarioItem, ScenarioPlanner};
-use deadheat_report::notice::{GeneratedNotice, Notice};
+use deadheat_planner::scenarios::{ScenarioKnowledge, ScenarioPlanner, ScenarioWork, SearchStopRule};
+use deadheat_report::notice::{GeneratedTestNotice, Notice};
 use deadheat_report::scenario::Scenarios;
 use deadheat_report::{Finding, Remaining, Stop};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// The number of runs without anything new after which the search of a generated scenario ends. Named ones get `LONG_PATIENCE`.
-const PATIENCE: Patience = Patience::Quiet(12);
-const LONG_PATIENCE: Patience = Patience::Quiet(256);
+/// The number of runs without anything new after which the search of a generated scenario ends. Scenarios that the user named get
+/// `NAMED_SCENARIO_STOP_RULE`.
+const MAX_RUNS_WITHOUT_PROGRESS: SearchStopRule = SearchStopRule::Quiet(12);
+const NAMED_SCENARIO_STOP_RULE: SearchStopRule = SearchStopRule::Quiet(256);
 /// When a failing scenario is shrunk, each smaller scenario gets this many runs more than it took to find the failure.
-const SHRINKING_RUNS: u64 = 48;
-/// Before a deferred possible bug (lead) is examined, the search gets this many runs for each run that was spent on the last one.
-const SEARCH_RUNS_PER_LEAD_RUN: u64 = 3;
-/// Shrinking a possible bug's scenario and proving it may each take 1/N of the budget, but at least `PROOF_TIME`.
-const LEAD_DIVISOR: u32 = 6;
-const PROOF_TIME: Duration = Duration::from_secs(10);
+const EXTRA_RUNS_WHEN_SHRINKING: u64 = 48;
+/// After a possible bug has been examined, the search gets this many runs for each run that this took, before the next deferred one is
+/// examined.
+const SEARCH_RUNS_PER_PROOF_RUN: u64 = 3;
+/// Shrinking a possible bug's scenario and proving it may each take 1/N of the budget, but at least `MIN_PROOF_TIME`.
+const PROOF_BUDGET_DIVISOR: u32 = 6;
+const MIN_PROOF_TIME: Duration = Duration::from_secs(10);
 /// Possible bugs (leads) are still shrunk and proven for this long after the budget has ended.
-const GRACE: Duration = Duration::from_secs(5);
+const PROOF_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-pub(super) struct Driver<'a> {
+pub(super) struct GeneratedTestDriver<'a> {
     stage: &'a Stage,
     test: &'a GeneratedTest,
     options: &'a Options,
-    collector: &'a Collector,
-    footprints: &'a Footprints,
+    collector: &'a FindingCollector,
+    footprints: &'a FootprintCalculator,
     /// The hunt to which the generated test's results are added.
     hunt: &'a mut Hunt,
-    known: Known,
-    leads: Leads,
-    hunts: usize,
+    known: ScenarioKnowledge,
+    leads: SuspiciousRunQueue,
+    examined_leads: usize,
     /// The number of runs that the search still gets before the next deferred possible bug (lead) is examined.
     runs_before_lead: u64,
     /// Whether a suspicious run was not examined because it looked like a known finding.
-    has_assumed: bool,
+    skipped_likely_duplicate: bool,
     counts: Scenarios,
-    omissions: Omissions,
+    omissions: UncheckedTestParts,
     has_finding: bool,
 }
 
-impl<'a> Driver<'a> {
+impl<'a> GeneratedTestDriver<'a> {
     pub fn new(
         stage: &'a Stage,
         test: &'a GeneratedTest,
         options: &'a Options,
-        collector: &'a Collector,
-        footprints: &'a Footprints,
+        collector: &'a FindingCollector,
+        footprints: &'a FootprintCalculator,
         hunt: &'a mut Hunt,
-    ) -> Driver<'a> {
-        Driver {
+    ) -> GeneratedTestDriver<'a> {
+        GeneratedTestDriver {
             stage,
             test,
             options,
             collector,
             footprints,
             hunt,
-            known: Known::default(),
-            leads: Leads::default(),
-            hunts: 0,
+            known: ScenarioKnowledge::default(),
+            leads: SuspiciousRunQueue::default(),
+            examined_leads: 0,
             runs_before_lead: 0,
-            has_assumed: false,
+            skipped_likely_duplicate: false,
             counts: Scenarios::default(),
-            omissions: Omissions::default(),
+            omissions: UncheckedTestParts::default(),
             has_finding: false,
         }
     }
 
-    pub fn run(mut self) -> Result<(), HuntError> {
+    pub fn search_all_scenarios(mut self) -> Result<(), HuntError> {
         let (test, progress) = (self.test, Progress::new(self.options.quiet));
         let request = self
             .options
             .first_scenario
             .as_deref()
-            .and_then(deadheat_wire::scenario::request);
+            .and_then(deadheat_wire::scenario::decode_test_request);
         let first = request
             .iter()
             .filter(|(number, _)| *number == test.number)
@@ -104,38 +107,38 @@ impl<'a> Driver<'a> {
         for scenario in named {
             is_finished &= !self.must_stop();
             if is_finished {
-                self.search_named(&scenario)?;
+                self.search_named_scenario(&scenario)?;
             }
         }
         if test.description.scenarios.is_empty() {
-            is_finished = self.generate(&progress)?;
+            is_finished = self.search_generated_scenarios(&progress)?;
         }
         let is_out_of_time = self.stage.stopped();
         if let Some(deadline) = self.stage.deadline() {
-            self.stage.set_deadline(deadline.checked_add(GRACE));
+            self.stage.set_deadline(deadline.checked_add(PROOF_GRACE_PERIOD));
         }
-        while let Some(lead) = self.leads.take_probed(None) {
-            self.follow_probe(&lead, true)?;
+        while let Some(lead) = self.leads.take_serial_trial_panic(None) {
+            self.prove_serial_trial_panic(&lead, true)?;
         }
-        while let Some(lead) = self.leads.next_deferred(true) {
+        while let Some(lead) = self.leads.take_next_deferred(true) {
             if self.must_stop() {
-                self.leave(Remaining::UnprovenScenarios { count: 1 });
+                self.record_incomplete_reason(Remaining::UnprovenScenarios { count: 1 });
             } else {
-                self.follow(lead, Duration::ZERO)?;
+                self.shrink_and_prove(lead, Duration::ZERO)?;
             }
         }
         progress.finish();
-        self.conclude(is_finished, is_out_of_time);
+        self.finish_report(is_finished, is_out_of_time);
         Ok(())
     }
 
     fn must_stop(&self) -> bool {
-        let has_enough = self.collector.has_enough() || self.hunts >= MAX_EXAMINED;
+        let has_enough = self.collector.has_reached_fail_fast() || self.examined_leads >= MAX_EXAMINED_ITEMS_PER_KIND;
         has_enough || self.stage.stopped() || self.hunt.trouble.is_some()
     }
 
-    fn searcher(&self) -> Searcher<'_> {
-        Searcher {
+    fn scenario_searcher(&self) -> ScenarioSearcher<'_> {
+        ScenarioSearcher {
             stage: self.stage,
             test: self.test,
             options: self.options,
@@ -144,24 +147,32 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Searches each scenario for a new symptom, or for one equivalent to `like`. The results end with the first search that found one.
-    fn search(&self, scenarios: &[Scenario], patience: Patience, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
-        let (searcher, leads) = (self.searcher(), &self.leads);
+    /// Searches the schedules of each scenario for a new symptom of a bug, or for one equivalent to `like`. The results end with the first
+    /// search that found one.
+    fn search_scenarios(
+        &self,
+        scenarios: &[Scenario],
+        patience: SearchStopRule,
+        like: Option<&ScenarioSymptom>,
+    ) -> Result<Vec<ScenarioSearchResult>, RunError> {
+        let (searcher, leads) = (self.scenario_searcher(), &self.leads);
         let is_named = !self.test.description.scenarios.is_empty();
-        let urgency = |sign: &Sign, scenario: &Scenario| match like {
-            Some(like) if sign.stands_for(like) => Urgency::Now,
-            None if !is_named => leads.urgency(sign, scenario),
-            None if !leads.is_dismissed(sign, scenario) => Urgency::Now,
-            _ => Urgency::Known,
+        let urgency = |sign: &ScenarioSymptom, scenario: &Scenario| match like {
+            Some(like) if sign.is_equivalent_for_shrinking(like) => ExaminationUrgency::Now,
+            None if !is_named => leads.examination_urgency(sign, scenario),
+            None if !leads.was_already_examined(sign, scenario) => ExaminationUrgency::Now,
+            _ => ExaminationUrgency::Known,
         };
         let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
         let stop = || has_lead.load(Relaxed);
         let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |_, scenario| {
-            let search = searcher.search(scenario, patience, &|sign| urgency(sign, scenario))?;
+            let search = searcher.search_scenario_schedules(scenario, patience, &|sign| urgency(sign, scenario))?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
             Ok(search)
         });
-        let mut results = results.into_iter().collect::<Result<Vec<Search>, RunError>>()?;
+        let mut results = results
+            .into_iter()
+            .collect::<Result<Vec<ScenarioSearchResult>, RunError>>()?;
         // How many later ones were started depends on the workers.
         results.truncate(
             results
@@ -173,78 +184,95 @@ impl<'a> Driver<'a> {
     }
 
     /// Adds the results of one scenario's search to the totals. Returns whether it covered something new.
-    fn take_in(&mut self, scenario: &Scenario, search: &Search) -> bool {
+    fn record_search_result(&mut self, scenario: &Scenario, search: &ScenarioSearchResult) -> bool {
         let guards = scenario.guards(&self.test.description).into_iter();
         let max_guards = guards
             .map(|guards| guards.others.len() + usize::from(guards.own.is_some()))
             .max();
         match &search.serial_failure {
             Some(_) if self.stage.stopped() => {}
-            Some(failure) => self.fails_serially(scenario, failure),
+            Some(failure) => self.record_serial_failure(scenario, failure),
             None => {
-                let is_checked = !search.has_sign && self.stage.serial(self.test).has_compared_all(scenario);
-                self.counts = self.counts.plus(Scenarios {
+                let is_checked = !search.has_symptom
+                    && self
+                        .stage
+                        .serial_run_provider(self.test)
+                        .has_compared_all_results(scenario);
+                self.counts = self.counts.merged_with(Scenarios {
                     tried: 1,
                     exhaustive: (search.searched.is_exhaustive && is_checked).into(),
                     max_threads: scenario.threads().len() as u32,
                     max_calls: scenario.threads().iter().flatten().count() as u32,
                     passed_over: 0,
                     max_guards: max_guards.unwrap_or(0) as u32,
-                    max_keys: keys(scenario, &self.test.description).len() as u32,
+                    max_keys: distinct_key_arguments(scenario, &self.test.description).len() as u32,
                 });
             }
         }
         if search.inconclusive > 0 {
             self.hunt.report.stats.inconclusive += search.inconclusive;
-            self.leave(Remaining::StoppedRuns {
+            self.record_incomplete_reason(Remaining::StoppedRuns {
                 count: search.inconclusive,
             });
         }
-        search.deferred.iter().for_each(|lead| self.leads.defer(lead));
-        self.omissions.returns.add(&search.returns);
-        self.has_assumed |= search.has_assumed;
+        search
+            .deferred
+            .iter()
+            .for_each(|lead| self.leads.defer_examination(lead));
+        self.omissions.blocked_operations.merge_from(&search.blocked_operations);
+        self.skipped_likely_duplicate |= search.skipped_likely_duplicate;
         self.runs_before_lead = self.runs_before_lead.saturating_sub(search.searched.runs);
-        self.known.add(&search.searched)
+        self.known.merge_outcome(&search.searched)
     }
 
-    fn fails_serially(&mut self, scenario: &Scenario, failure: &str) {
-        self.omissions.add_failure(scenario, failure, &self.test.description);
+    fn record_serial_failure(&mut self, scenario: &Scenario, failure: &str) {
+        self.omissions
+            .add_serial_failure(scenario, failure, &self.test.description);
     }
 
-    /// Searches a scenario that was named explicitly. Unlike a generated one, it also gets a full hunt.
-    fn search_named(&mut self, scenario: &Scenario) -> Result<(), HuntError> {
+    /// Searches a scenario (a set of concurrent calls) that the test or the user named explicitly. Unlike a generated one, it also gets the
+    /// full search of a normal test.
+    fn search_named_scenario(&mut self, scenario: &Scenario) -> Result<(), HuntError> {
         let patience = if self.options.effort == Effort::Quick {
-            PATIENCE
+            MAX_RUNS_WITHOUT_PROGRESS
         } else {
-            LONG_PATIENCE
+            NAMED_SCENARIO_STOP_RULE
         };
         let test = &self.test.description;
-        match scenario.is_valid(test).then(|| self.searcher().serial_runs(scenario)) {
+        match scenario
+            .is_valid(test)
+            .then(|| self.scenario_searcher().serial_runs(scenario))
+        {
             Some(Err(failure)) => {
-                self.fails_serially(scenario, &failure);
+                self.record_serial_failure(scenario, &failure);
                 return Ok(());
             }
             Some(Ok(runs)) => {
                 for history in runs.iter() {
-                    self.omissions.returns.add_serial_run(scenario, history, test);
+                    self.omissions
+                        .blocked_operations
+                        .record_serial_run(scenario, history, test);
                 }
             }
             None => {}
         }
         let tried = self.counts.tried;
-        while let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() {
+        while let Some(search) = self
+            .search_scenarios(std::slice::from_ref(scenario), patience, None)?
+            .pop()
+        {
             self.counts.tried = tried;
-            self.take_in(scenario, &search);
+            self.record_search_result(scenario, &search);
             if search.serial_failure.is_some() {
                 break;
             }
-            let lead = search.lead.map(|lead| self.without_weak_memory(lead)).transpose()?;
+            let lead = search.lead.map(|lead| self.prefer_x86_possible_run(lead)).transpose()?;
             self.hunt_scenario(scenario, lead.as_ref())?;
             // A lead that is suppressed or in the baseline must not hide the next.
             if lead.is_none() || self.has_finding {
                 break;
             } else if self.must_stop() {
-                self.leave(Remaining::Scenarios);
+                self.record_incomplete_reason(Remaining::Scenarios);
                 break;
             }
         }
@@ -252,65 +280,71 @@ impl<'a> Driver<'a> {
     }
 
     /// Searches the scenarios that the planner generates. Returns whether the planner has finished.
-    fn generate(&mut self, progress: &Progress) -> Result<bool, HuntError> {
+    fn search_generated_scenarios(&mut self, progress: &Progress) -> Result<bool, HuntError> {
         let mut planner = ScenarioPlanner::new(&self.test.description, self.options.effort, self.options.seed);
         while !self.must_stop() {
             if self.runs_before_lead == 0
-                && let Some(lead) = self.leads.next_deferred(false)
+                && let Some(lead) = self.leads.take_next_deferred(false)
             {
-                self.follow(lead, GRACE)?;
+                self.shrink_and_prove(lead, PROOF_GRACE_PERIOD)?;
                 continue;
             }
             progress.phase(&format!("scenario {}", self.counts.tried + 1), self.stage.runs());
-            match planner.next_item(&self.leads.proven()) {
+            match planner.next_item(&self.leads.scenarios_with_proven_bug()) {
                 None => return Ok(true),
-                Some(ScenarioItem::Probe(candidates)) => {
-                    let probes = self.searcher().probe(&candidates)?;
+                Some(ScenarioWork::Probe(candidates)) => {
+                    let probes = self.scenario_searcher().run_serial_trials(&candidates)?;
                     for (scenario, failure) in &probes.failures {
-                        self.fails_serially(scenario, failure);
+                        self.record_serial_failure(scenario, failure);
                     }
                     for probe in &probes.probes {
                         for (history, _) in &probe.runs {
                             let test = &self.test.description;
-                            self.omissions.returns.add_serial_run(&probe.scenario, history, test);
+                            self.omissions
+                                .blocked_operations
+                                .record_serial_run(&probe.scenario, history, test);
                         }
                     }
-                    self.leads.add_probed(probes.probes.iter().filter_map(Lead::of_probe));
-                    self.omissions.constructors.extend(probes.failing_constructors);
-                    planner.probed(probes.probes, probes.cost);
+                    self.leads.add_serial_trial_panics(
+                        probes.probes.iter().filter_map(SuspiciousRun::from_serial_trial_panic),
+                    );
+                    self.omissions.constructor_panics.extend(probes.failing_constructors);
+                    planner.record_probes(probes.probes, probes.cost);
                 }
-                Some(ScenarioItem::Search(batch)) => self.search_batch(&batch, PATIENCE, &mut planner)?,
-                Some(ScenarioItem::SearchAgain(batch, runs)) => {
+                Some(ScenarioWork::Search(batch)) => {
+                    self.search_scenario_batch(&batch, MAX_RUNS_WITHOUT_PROGRESS, &mut planner)?
+                }
+                Some(ScenarioWork::SearchAgain(batch, runs)) => {
                     let tried = self.counts.tried;
-                    self.search_batch(&batch, Patience::Fixed(runs), &mut planner)?;
+                    self.search_scenario_batch(&batch, SearchStopRule::Fixed(runs), &mut planner)?;
                     self.counts.tried = tried;
                 }
             }
-            self.counts.passed_over = planner.passed_over() as u32;
+            self.counts.passed_over = planner.unsearched_count() as u32;
         }
         Ok(false)
     }
 
-    fn search_batch(
+    fn search_scenario_batch(
         &mut self,
         mut left: &[Scenario],
-        patience: Patience,
+        patience: SearchStopRule,
         planner: &mut ScenarioPlanner<'_>,
     ) -> Result<(), HuntError> {
         while !left.is_empty() && !self.must_stop() {
-            for search in self.search(left, patience, None)? {
-                let has_news = self.take_in(&left[0], &search);
-                planner.searched(&left[0], &search.searched, has_news);
+            for search in self.search_scenarios(left, patience, None)? {
+                let has_news = self.record_search_result(&left[0], &search);
+                planner.record_search(&left[0], &search.searched, has_news);
                 let Some(lead) = search.lead else {
-                    if let Some(lead) = self.leads.take_probed(Some(&left[0])) {
-                        self.follow_probe(&lead, search.has_sign)?;
+                    if let Some(lead) = self.leads.take_serial_trial_panic(Some(&left[0])) {
+                        self.prove_serial_trial_panic(&lead, search.has_symptom)?;
                     }
                     left = &left[1..];
                     continue;
                 };
                 // The rest of this scenario's search comes next, and counts it.
                 self.counts.tried -= 1;
-                self.follow(lead, GRACE)?;
+                self.shrink_and_prove(lead, PROOF_GRACE_PERIOD)?;
                 self.counts.tried += u32::from(self.must_stop());
             }
         }
@@ -318,12 +352,20 @@ impl<'a> Driver<'a> {
     }
 
     /// Shrinks the scenario of a possible bug (lead), for at most `grace` after the deadline, and then tries to prove the bug.
-    fn follow(&mut self, mut lead: Lead, grace: Duration) -> Result<(), HuntError> {
+    fn shrink_and_prove(&mut self, mut lead: SuspiciousRun, grace: Duration) -> Result<(), HuntError> {
         let (deadline, original) = (self.stage.deadline(), lead.sign.clone());
-        let ends = deadline.map(|end| [end.checked_add(grace), Instant::now().checked_add(self.lead_time())]);
+        let ends = deadline.map(|end| {
+            [
+                end.checked_add(grace),
+                Instant::now().checked_add(self.proof_time_limit()),
+            ]
+        });
         self.stage.set_deadline(ends.into_iter().flatten().flatten().min());
         self.runs_before_lead = 0;
-        let (mut tried, patience) = (BTreeSet::new(), Patience::Fixed(lead.runs + SHRINKING_RUNS));
+        let (mut tried, patience) = (
+            BTreeSet::new(),
+            SearchStopRule::Fixed(lead.runs + EXTRA_RUNS_WHEN_SHRINKING),
+        );
         loop {
             let candidates = smaller(&lead.scenario, &self.test.description).into_iter();
             let candidates = candidates.map(|scenario| scenario.normalised(&self.test.description));
@@ -331,21 +373,21 @@ impl<'a> Driver<'a> {
             let mut candidates =
                 Vec::from_iter(candidates.filter(|scenario| scenario.threads().len() > 1 && !tried.contains(scenario)));
             candidates.dedup();
-            let searches = self.search(&candidates, patience, Some(&lead.sign))?;
+            let searches = self.search_scenarios(&candidates, patience, Some(&lead.sign))?;
             self.runs_before_lead +=
-                SEARCH_RUNS_PER_LEAD_RUN * searches.iter().map(|search| search.searched.runs).sum::<u64>();
+                SEARCH_RUNS_PER_PROOF_RUN * searches.iter().map(|search| search.searched.runs).sum::<u64>();
             tried.extend(candidates.into_iter().take(searches.len()));
             let Some(less) = searches.into_iter().last().and_then(|search| search.lead) else {
                 break;
             };
             lead = less;
         }
-        let lead = self.without_weak_memory(lead)?;
+        let lead = self.prefer_x86_possible_run(lead)?;
         self.stage.set_deadline(deadline);
-        let urgency = self.leads.urgency(&lead.sign, &lead.scenario);
-        self.leads.dismiss([original], &lead.scenario);
-        self.has_assumed |= urgency == Urgency::Assumed;
-        if urgency > Urgency::Later {
+        let urgency = self.leads.examination_urgency(&lead.sign, &lead.scenario);
+        self.leads.mark_as_examined([original], &lead.scenario);
+        self.skipped_likely_duplicate |= urgency == ExaminationUrgency::Assumed;
+        if urgency > ExaminationUrgency::Later {
             return Ok(());
         }
         self.hunt_scenario(&lead.scenario, Some(&lead))
@@ -353,7 +395,7 @@ impl<'a> Driver<'a> {
 
     /// Replaces a run that is impossible on x86-64 by a sequentially consistent one with the same symptom, if there is one. Otherwise the
     /// report would suggest that only other processors fail.
-    fn without_weak_memory(&self, lead: Lead) -> Result<Lead, RunError> {
+    fn prefer_x86_possible_run(&self, lead: SuspiciousRun) -> Result<SuspiciousRun, RunError> {
         if lead.is_on_x86 {
             return Ok(lead);
         }
@@ -361,43 +403,50 @@ impl<'a> Driver<'a> {
             memory_model: MemoryModel::Sc,
             ..self.options.clone()
         };
-        let urgency = |sign: &Sign| match sign.stands_for(&lead.sign) {
-            true => Urgency::Now,
-            false => Urgency::Known,
+        let urgency = |sign: &ScenarioSymptom| match sign.is_equivalent_for_shrinking(&lead.sign) {
+            true => ExaminationUrgency::Now,
+            false => ExaminationUrgency::Known,
         };
-        let searcher = Searcher {
+        let searcher = ScenarioSearcher {
             options,
-            ..self.searcher()
+            ..self.scenario_searcher()
         };
-        let search = searcher.search(&lead.scenario, Patience::Fixed(lead.runs + SHRINKING_RUNS), &urgency)?;
+        let search = searcher.search_scenario_schedules(
+            &lead.scenario,
+            SearchStopRule::Fixed(lead.runs + EXTRA_RUNS_WHEN_SHRINKING),
+            &urgency,
+        )?;
         Ok(search.lead.unwrap_or(lead))
     }
 
-    /// Proves a panic from a scenario's serial trial runs (probe) by a full hunt. If it `may_be_known` and a search has already shown any
-    /// failure, it is skipped as a duplicate.
-    fn follow_probe(&mut self, lead: &Lead, may_be_known: bool) -> Result<(), HuntError> {
-        if self.leads.is_dismissed(&lead.sign, &lead.scenario) || may_be_known && self.leads.has_failure() {
-            self.has_assumed = true;
+    /// Tries to prove, by a full search of the scenario, a panic that occurred in the scenario's serial trial runs. If it `may_be_known`
+    /// and a search has already shown any failure, it is skipped as a duplicate.
+    fn prove_serial_trial_panic(&mut self, lead: &SuspiciousRun, may_be_known: bool) -> Result<(), HuntError> {
+        if self.leads.was_already_examined(&lead.sign, &lead.scenario) || may_be_known && self.leads.has_seen_failure()
+        {
+            self.skipped_likely_duplicate = true;
             return Ok(());
         }
-        match self.searcher().serial_failure(&lead.scenario) {
-            _ if self.must_stop() => self.leave(Remaining::UnprovenScenarios { count: 1 }),
-            Some(failure) => self.fails_serially(&lead.scenario, &failure),
+        match self.scenario_searcher().serial_failure(&lead.scenario) {
+            _ if self.must_stop() => self.record_incomplete_reason(Remaining::UnprovenScenarios { count: 1 }),
+            Some(failure) => self.record_serial_failure(&lead.scenario, &failure),
             None => self.hunt_scenario(&lead.scenario, Some(lead))?,
         }
         Ok(())
     }
 
-    fn lead_time(&self) -> Duration {
+    fn proof_time_limit(&self) -> Duration {
         let budget = self.options.scenario_budget.or(self.options.budget);
-        (budget.unwrap_or_default() / LEAD_DIVISOR).max(PROOF_TIME)
+        (budget.unwrap_or_default() / PROOF_BUDGET_DIVISOR).max(MIN_PROOF_TIME)
     }
 
-    /// Runs a normal hunt on one scenario. With a `followed` possible bug (lead), the hunt only proves and explains that.
-    fn hunt_scenario(&mut self, scenario: &Scenario, followed: Option<&Lead>) -> Result<(), HuntError> {
+    /// Runs the full search of a normal test on one scenario. If `followed` gives a possible bug, that search only proves and explains this
+    /// bug.
+    fn hunt_scenario(&mut self, scenario: &Scenario, followed: Option<&SuspiciousRun>) -> Result<(), HuntError> {
         let (was_seen, lead) = (followed.is_some(), followed.and_then(|lead| lead.plan.clone()));
         let (values, is_named) = (
-            self.test.request(RUN, std::slice::from_ref(scenario)),
+            self.test
+                .encode_scenarios_as_input_values(RUN, std::slice::from_ref(scenario)),
             !self.test.description.scenarios.is_empty(),
         );
         let options = Options {
@@ -408,8 +457,8 @@ impl<'a> Driver<'a> {
             },
             requires_exhaustive: self.options.requires_exhaustive && is_named,
             budget: Some(match self.options.budget {
-                Some(budget) if !was_seen => budget.max(PROOF_TIME),
-                _ => self.lead_time(),
+                Some(budget) if !was_seen => budget.max(MIN_PROOF_TIME),
+                _ => self.proof_time_limit(),
             }),
             earlier: Earlier {
                 sites: self.hunt.handed_on.sites.clone(),
@@ -432,20 +481,20 @@ impl<'a> Driver<'a> {
         };
         if let Some(lead) = followed {
             let text = scenario.text(&self.test.description);
-            self.hunts += 1;
-            self.runs_before_lead += SEARCH_RUNS_PER_LEAD_RUN * own.report.stats.runs;
+            self.examined_leads += 1;
+            self.runs_before_lead += SEARCH_RUNS_PER_PROOF_RUN * own.report.stats.runs;
             self.leads
-                .dismiss(lead.races.iter().chain([&lead.sign]).cloned(), scenario);
+                .mark_as_examined(lead.races.iter().chain([&lead.sign]).cloned(), scenario);
             let is_of_lead = |finding: &&Finding| finding.scenario.as_ref().is_some_and(|own| own.text == text);
             let mut findings = own.report.findings.iter().filter(is_of_lead);
             if findings.any(|finding| finding.verdict >= Verdict::Real) {
-                self.leads.add_proven(lead.clone());
+                self.leads.record_proven_bug(lead.clone());
             }
         }
         let report = &mut self.hunt.report;
         let new = options.baseline.as_ref().map_or_else(
             || own.report.findings.iter().collect(),
-            |baseline| baseline.new_entries(&own.report.findings),
+            |baseline| baseline.new_findings(&own.report.findings),
         );
         self.has_finding |= new.iter().any(|finding| finding.verdict >= Verdict::Real);
         let is_unexplained = was_seen && own.report.stats.suppressed == 0 && own.report.count(Verdict::Timing) == 0;
@@ -457,10 +506,15 @@ impl<'a> Driver<'a> {
             let stats = &mut own.report.stats;
             (stats.executions, stats.search, stats.candidates, stats.settled) = Default::default();
         }
-        if is_named && !self.stage.serial(self.test).has_compared_all(scenario) {
+        if is_named
+            && !self
+                .stage
+                .serial_run_provider(self.test)
+                .has_compared_all_results(scenario)
+        {
             own.report.stats.executions = None;
             if self.options.requires_exhaustive {
-                Remaining::NotExhaustive { count: 1 }.add_to(&mut own.report.stats.remaining);
+                Remaining::NotExhaustive { count: 1 }.merge_into(&mut own.report.stats.remaining);
             }
         }
         // A scenario that always fails is a finding, or is counted as a failing scenario.
@@ -492,40 +546,40 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    fn leave(&mut self, reason: Remaining) {
-        reason.add_to(&mut self.hunt.report.stats.remaining);
+    fn record_incomplete_reason(&mut self, reason: Remaining) {
+        reason.merge_into(&mut self.hunt.report.stats.remaining);
     }
 
-    fn conclude(mut self, is_finished: bool, is_out_of_time: bool) {
+    fn finish_report(mut self, is_finished: bool, is_out_of_time: bool) {
         let test = &self.test.description;
-        let mut notices = self.omissions.notices(self.stage, self.test);
-        if let count @ 1.. = self.omissions.failures() {
-            self.leave(Remaining::FailingScenarios { count });
+        let mut notices = self.omissions.omission_notices(self.stage, self.test);
+        if let count @ 1.. = self.omissions.serial_failure_count() {
+            self.record_incomplete_reason(Remaining::FailingScenarios { count });
         } else if is_finished && self.counts.tried == 0 {
-            notices.push(GeneratedNotice::NoScenario);
-            self.leave(Remaining::Error);
+            notices.push(GeneratedTestNotice::NoScenario);
+            self.record_incomplete_reason(Remaining::Error);
         }
-        let (count, hanging) = self.omissions.returns.hanging(test);
+        let (count, hanging) = self.omissions.blocked_operations.find_hanging_operations(test);
         if !self.has_finding && count > 0 {
-            self.leave(Remaining::BlockedOperations { count });
+            self.record_incomplete_reason(Remaining::BlockedOperations { count });
             notices.extend(hanging);
         }
         if self.stage.interrupted() {
-            self.leave(Remaining::Interrupted);
+            self.record_incomplete_reason(Remaining::Interrupted);
         } else if !is_finished && self.has_finding && !is_out_of_time {
-            self.leave(Remaining::ScenariosAfterFinding);
+            self.record_incomplete_reason(Remaining::ScenariosAfterFinding);
         } else if !is_finished {
-            self.leave(Remaining::Scenarios);
+            self.record_incomplete_reason(Remaining::Scenarios);
             self.hunt.report.stats.stopped.get_or_insert(Stop::Budget);
-        } else if self.has_assumed && !self.has_finding {
-            self.leave(Remaining::ScenariosAfterFinding);
+        } else if self.skipped_likely_duplicate && !self.has_finding {
+            self.record_incomplete_reason(Remaining::ScenariosAfterFinding);
         }
         if self.options.requires_exhaustive && test.scenarios.is_empty() && !self.has_finding {
-            self.leave(Remaining::NotExhaustive { count: 1 });
+            self.record_incomplete_reason(Remaining::NotExhaustive { count: 1 });
         }
         let report = &mut self.hunt.report;
         report.notices.extend(notices.into_iter().map(Notice::from));
-        report.stats.scenarios = Some(self.counts.plus(report.stats.scenarios.unwrap_or_default()));
+        report.stats.scenarios = Some(self.counts.merged_with(report.stats.scenarios.unwrap_or_default()));
         let is_complete = report.stats.remaining.is_empty();
         report
             .stats
@@ -536,7 +590,7 @@ impl<'a> Driver<'a> {
 }
 
 /// The distinct argument values in a scenario, other than unique payloads.
-fn keys(scenario: &Scenario, test: &Description) -> BTreeSet<u8> {
+fn distinct_key_arguments(scenario: &Scenario, test: &Description) -> BTreeSet<u8> {
     let arguments = scenario
         .calls()
         .flat_map(|(_, call)| call.arguments.iter().zip(&test.operations[call.operation].arguments));

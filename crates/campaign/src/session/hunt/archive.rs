@@ -18,18 +18,18 @@ use deadheat_report::cause::{self, Sources};
 use deadheat_wire::plan::Plan;
 
 /// A finding, and the execution that shows it.
-pub(super) type Entry = (Finding, Option<Execution>);
+pub(super) type FindingWithRun = (Finding, Option<Execution>);
 
 /// The store, with the input and the options under which one hunt reads and writes it.
 #[derive(Clone, Copy)]
-pub(super) struct Archive<'a> {
+pub(super) struct HuntStore<'a> {
     pub store: &'a Store,
     pub input: &'a Input,
     pub options: &'a Options,
 }
 
-/// Checks that every label names a candidate of this program and input.
-pub(super) fn require_labels(store: &Store, input: &Input, labels: &[String]) -> Result<(), HuntError> {
+/// Checks that each label, the id by which the user refers to a candidate, names a stored candidate of this program and input.
+pub(super) fn check_candidate_labels(store: &Store, input: &Input, labels: &[String]) -> Result<(), HuntError> {
     for label in labels {
         let owners = store.owners(label)?;
         if owners.iter().any(|owner| input.is_like(owner)) {
@@ -46,16 +46,16 @@ pub(super) fn require_labels(store: &Store, input: &Input, labels: &[String]) ->
     Ok(())
 }
 
-impl Archive<'_> {
+impl HuntStore<'_> {
     /// The findings that earlier hunts have stored.
-    pub fn findings(&self) -> Vec<Finding> {
+    pub fn stored_findings(&self) -> Vec<Finding> {
         let stored = self.store.findings(self.input.program, self.input.hash());
         stored.unwrap_or_default()
     }
 
     /// The stored race candidates and lock cycles. Each is judged from scratch, so it may come from an input whose files have changed
     /// since: the program may have written them.
-    pub fn suspicions(&self) -> Vec<Stored> {
+    pub fn stored_candidates(&self) -> Vec<Stored> {
         let earlier = self.store.inputs().unwrap_or_default();
         let alike = earlier.iter().filter(|earlier| self.input.is_like(earlier));
         let of = |input: &Input| self.store.suspicions(input.program, input.hash()).unwrap_or_default();
@@ -63,8 +63,8 @@ impl Archive<'_> {
         all.find(|stored| !stored.is_empty()).unwrap_or_default()
     }
 
-    /// Returns the stored candidates and cycles that have one of these labels, or all of them if no label is given.
-    pub fn labelled(
+    /// Returns those of the stored race candidates and lock cycles whose id is in `labels`, or all of them if `labels` is empty.
+    pub fn candidates_with_labels(
         &self,
         stored: Vec<Stored>,
         labels: &[String],
@@ -85,30 +85,35 @@ impl Archive<'_> {
         (candidates, cycles)
     }
 
-    /// The stored tries of a candidate. They are ignored if this hunt has an oracle, since earlier hunts may have had none.
-    fn tried(&self, fingerprint: &str) -> Option<Tried> {
+    /// The stored counts of attempts to prove a candidate. Ignored if this hunt checks the program's output; earlier ones may not have.
+    fn stored_attempts(&self, fingerprint: &str) -> Option<Tried> {
         let may_reuse = self.options.reuse && self.options.oracle.is_empty();
         let tried = may_reuse.then(|| self.store.tried(fingerprint, self.input.program, self.input.hash()));
         tried?.ok().flatten().filter(|tried| tried.tries > 0)
     }
 
-    /// Creates the confirmation state of a lock cycle from its stored tries. The cycle is resolved after `max_tries`.
-    pub fn cycle_case(&self, cycle: &WaitingCycle, max_tries: u32) -> CycleCase {
+    /// Creates the confirmation state of a lock cycle from its stored attempts. The cycle counts as resolved after `max_tries` attempts.
+    pub fn restore_cycle_case(&self, cycle: &WaitingCycle, max_tries: u32) -> CycleCase {
         let mut case = CycleCase::new(cycle.places.clone());
         case.has_library_lock = cycle.links.iter().any(|link| link.wants.kind == ObjectKind::LockWord);
         // Without its run, a cycle that was proven would be listed as suspected beside the stored finding.
         let is_proven = |tried: &Tried| (tried.settled || tried.is_done(max_tries)) && tried.hits > 0;
-        if let Some(tried) = self.tried(&cycle.fingerprint).filter(|tried| !is_proven(tried)) {
+        if let Some(tried) = self
+            .stored_attempts(&cycle.fingerprint)
+            .filter(|tried| !is_proven(tried))
+        {
             (case.tries, case.hits) = (tried.tries, tried.hits);
             case.settled = tried.is_done(max_tries).then_some(Settled::Tried);
         }
         case
     }
 
-    /// Copies a race candidate's stored tries into its new `case`. The candidate is resolved after `max_tries`.
-    pub fn continue_case(&self, case: &mut Case, candidate: &Candidate, max_tries: u32) {
+    /// Copies a race candidate's stored attempts into its new confirmation state, `case`. It is resolved after `max_tries` attempts.
+    pub fn restore_race_attempts(&self, case: &mut Case, candidate: &Candidate, max_tries: u32) {
         let fingerprint = candidate.fingerprint();
-        let Some(tried) = self.tried(&fingerprint) else { return };
+        let Some(tried) = self.stored_attempts(&fingerprint) else {
+            return;
+        };
         // A hunt that was killed may have stored the tries without the finding.
         let has_finding = || {
             let known = self.store.finding(&fingerprint, self.input.program, self.input.hash());
@@ -126,7 +131,7 @@ impl Archive<'_> {
     }
 
     /// The stored form of a proof's run, from which it can be replayed.
-    pub fn execution(&self, proof: &Proof) -> Execution {
+    pub fn execution_of_proof(&self, proof: &Proof) -> Execution {
         let mut plan = proof.plan.clone();
         if let Some(scenario) = &self.options.scenario {
             plan.values.clone_from(scenario);
@@ -136,31 +141,32 @@ impl Archive<'_> {
             input: self.input.hash(),
             plan,
             switches: proof.run.records.switches.to_vec(),
-            schedule_hash: proof.hash(),
+            schedule_hash: proof.schedule_hash(),
             meeting: proof.meeting,
         }
     }
 
     /// The replay token of the run with this plan and schedule hash.
-    pub fn token(&self, plan: &Plan, hash: u64) -> String {
+    pub fn replay_token(&self, plan: &Plan, hash: u64) -> String {
         Token::new(self.input.program, self.input.hash(), plan, hash).encode()
     }
 
-    /// Sets the origin and the replay token of each entry's finding.
-    pub fn locate(&self, entries: &mut [Entry]) {
+    /// Sets each finding's origin (the source location and key by which it is grouped) and its replay token.
+    pub fn set_origin_and_replay_token(&self, entries: &mut [FindingWithRun]) {
         let (command, mut sources) = (identity::command(self.input), Sources::default());
         for (finding, execution) in entries {
             identity::locate(finding, &command, &mut sources);
-            finding.replay = (execution.as_ref()).map(|execution| self.token(&execution.plan, execution.schedule_hash));
+            finding.replay =
+                (execution.as_ref()).map(|execution| self.replay_token(&execution.plan, execution.schedule_hash));
         }
     }
 
-    /// Stores the candidates' tries, and these entries, which must have their origins. Labels are assigned in this order.
-    pub fn save<'e>(
+    /// Stores the candidates' attempt counts, and these findings, whose origins must be set. The findings get their ids in this order.
+    pub fn save_results<'e>(
         &self,
         stage: &Stage,
         tried: &[(&str, Tried)],
-        entries: impl IntoIterator<Item = &'e mut Entry>,
+        entries: impl IntoIterator<Item = &'e mut FindingWithRun>,
     ) -> Result<(), StoreError> {
         let (store, program, input) = (self.store, self.input.program, self.input.hash());
         let mut entries = entries.into_iter().peekable();

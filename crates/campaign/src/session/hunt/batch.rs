@@ -1,153 +1,169 @@
 //! Makes the runs of a planner's batch in parallel, and processes their results in order.
 
-use super::hunter::{Flow, Halt, Hunter};
-use super::prove::prove;
+use super::hunter::{EarlyExit, HuntState, StepResult};
+use super::prove::prove_pending_bugs;
 use super::{baseline_runs, directed, intake, plans};
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::program::hash::Fnv;
-use crate::search::journal::Uneventful;
+use crate::search::journal::ReusableRunResult;
 use crate::search::{scripted, summary};
-use deadheat_confirm::failed_checks::announced;
+use deadheat_confirm::failed_checks::failure_lines;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Account, Executor, Outcome, Records, Run, RunError};
-use deadheat_dpor::Expansion;
-use deadheat_planner::{Batch, Cost, Item, Observation, RunEnd};
+use deadheat_dpor::DporJobResult;
+use deadheat_planner::{Cost, ItemResult, RunEnd, WorkBatch, WorkItem};
 use deadheat_wire::plan::Plan;
 use std::time::Instant;
 
-/// The result of executing one item of a batch.
-enum Done {
-    /// The result was taken from the journal, because an earlier hunt made the same run.
-    Recalled(Box<Uneventful>),
+/// The result of executing one item, such as a detection run or a random schedule, of a batch that the planner has chosen.
+enum BatchItemResult {
+    /// The result was not computed again, but taken from the saved results of an earlier search that made the same run.
+    Recalled(Box<ReusableRunResult>),
     Detection(Box<Detection>),
-    /// The beginning of a detection run that was cut off at its cost limit after it had flagged a new conflict.
+    /// The first part of a detection run that was cut off at its cost limit after it had flagged a new possible race.
     BeforeCut(Box<Detection>),
-    Execution(Box<(Detection, Expansion)>),
+    Execution(Box<(Detection, DporJobResult)>),
     Run(Box<Run>),
     /// The program ended before the runtime began.
     NoRuntime,
     Cut,
 }
 
-/// An executed batch item with its plan, its key in the journal, its result and its cost.
-type Made<'b> = (&'b Item, Plan, Option<u64>, Result<Done, RunError>, Cost);
+/// An executed item of the planner's batch, with its run plan, the key under which its result is cached, its result and its cost.
+type ExecutedItem<'b> = (&'b WorkItem, Plan, Option<u64>, Result<BatchItemResult, RunError>, Cost);
 
-/// Executes the items of a batch. Returns the results of the completed items, which are a prefix of the batch.
-pub(super) fn execute(hunter: &mut Hunter<'_>, batch: &Batch) -> Flow<Vec<Observation>> {
+/// Makes the runs of a batch that the planner has chosen. Returns the results of the completed items, which are a prefix of the batch.
+pub(super) fn execute_batch(hunter: &mut HuntState<'_>, batch: &WorkBatch) -> StepResult<Vec<ItemResult>> {
     let activity = match batch.items[0] {
-        Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) => "detecting",
-        Item::Try { .. } => "confirming",
-        Item::Random(_) => "random schedules",
-        Item::StaleReads { .. } => "reading stale values",
+        WorkItem::Detect { .. } | WorkItem::FreedUses(..) | WorkItem::Execute(_) => "detecting",
+        WorkItem::Try { .. } => "confirming",
+        WorkItem::Random(_) => "random schedules",
+        WorkItem::StaleReads { .. } => "reading stale values",
     };
-    hunter.go_on(false, activity)?;
-    if let Item::Try { .. } = batch.items[0] {
-        let cost = baseline_runs::ensure(hunter, false)?;
-        hunter.purse.pay(if batch.is_proof { 0 } else { cost });
-        return Ok(directed::direct(hunter, batch));
+    hunter.begin_step(false, activity)?;
+    if let WorkItem::Try { .. } = batch.items[0] {
+        let cost = baseline_runs::ensure_baseline(hunter, false)?;
+        hunter.purse.charge(if batch.is_proof { 0 } else { cost });
+        return Ok(directed::run_directed_batch(hunter, batch));
     }
-    if let (Item::Execute(_), Some(executions)) = (&batch.items[0], hunter.searches.planner.executions()) {
+    if let (WorkItem::Execute(_), Some(executions)) = (&batch.items[0], hunter.searches.planner.exhaustive_progress()) {
         hunter.progress.executions(&executions, hunter.runner.stage.runs());
     }
     let begun = Instant::now();
-    let made = make(hunter, batch);
-    let results = take_in(hunter, made)?;
+    let made = run_items_in_parallel(hunter, batch);
+    let results = process_results(hunter, made)?;
     match batch.items[0] {
-        Item::Detect { scope, .. } => {
+        WorkItem::Detect { scope, .. } => {
             hunter.searches.scope = scope;
             hunter.times.detecting += begun.elapsed();
         }
-        Item::Execute(_) => hunter.times.detecting += begun.elapsed(),
-        Item::Random(_) => hunter.times.random += begun.elapsed(),
+        WorkItem::Execute(_) => hunter.times.detecting += begun.elapsed(),
+        WorkItem::Random(_) => hunter.times.random += begun.elapsed(),
         _ => {}
     }
     Ok(results)
 }
 
-/// Proves what the runs of a batch have shown. If the batch was not finished, the hunt then ends.
-pub(super) fn follow_up(hunter: &mut Hunter<'_>, batch: &Batch, results: &[Observation]) -> Flow {
-    prove(hunter)?;
-    (results.len() == batch.items.len()).then_some(()).ok_or(Halt::Stopped)
+/// Tries to prove the possible bugs that the runs of a batch have shown. If the batch was not finished, the hunt then ends.
+pub(super) fn prove_after_batch(hunter: &mut HuntState<'_>, batch: &WorkBatch, results: &[ItemResult]) -> StepResult {
+    prove_pending_bugs(hunter)?;
+    (results.len() == batch.items.len())
+        .then_some(())
+        .ok_or(EarlyExit::Stopped)
 }
 
-fn has_sightings(records: &Records) -> bool {
+fn has_misuse_or_uaf(records: &Records) -> bool {
     let has_uses = !records.freed_uses.is_empty() || records.freed_twice;
     has_uses || !records.misuses.is_empty()
 }
 
-fn run(executor: Executor<'_>, item: &Item, plan: &Plan, examined: &Examined) -> Result<Done, RunError> {
-    let done = |made: Detection| Done::Detection(made.into());
+fn run_item(
+    executor: Executor<'_>,
+    item: &WorkItem,
+    plan: &Plan,
+    examined: &Examined,
+) -> Result<BatchItemResult, RunError> {
+    let done = |made: Detection| BatchItemResult::Detection(made.into());
     match item {
-        Item::Detect { passes, .. } => Detection::run(executor, plan.clone(), *passes, examined).map(done),
+        WorkItem::Detect { passes, .. } => Detection::run(executor, plan.clone(), *passes, examined).map(done),
         // This search is for the races that need a stale read, so a run without one gets no second run.
-        Item::StaleReads { .. } => match Detection::first_run(executor, plan.clone(), true)? {
+        WorkItem::StaleReads { .. } => match Detection::flag_racy_memory(executor, plan.clone(), true)? {
             made if choices(&made.first).is_empty() => Ok(done(made)),
-            made => made.finish(executor, Passes::ReadsFrom, examined).map(done),
+            made => made
+                .make_remaining_detection_runs(executor, Passes::ReadsFrom, examined)
+                .map(done),
         },
-        Item::Execute(job) => {
-            scripted::run(executor, plan, job, &Examined::default()).map(|made| Done::Execution(made.into()))
-        }
-        Item::FreedUses(..) | Item::Random(_) | Item::Try { .. } => {
-            Ok((executor.try_run(plan)?).map_or(Done::NoRuntime, |run| Done::Run(run.into())))
+        WorkItem::Execute(job) => scripted::run_exhaustive_job(executor, plan, job, &Examined::default())
+            .map(|made| BatchItemResult::Execution(made.into())),
+        WorkItem::FreedUses(..) | WorkItem::Random(_) | WorkItem::Try { .. } => {
+            Ok((executor.try_run(plan)?).map_or(BatchItemResult::NoRuntime, |run| BatchItemResult::Run(run.into())))
         }
     }
 }
 
-fn make<'b>(hunter: &mut Hunter<'_>, batch: &'b Batch) -> Vec<Made<'b>> {
+fn run_items_in_parallel<'b>(hunter: &mut HuntState<'_>, batch: &'b WorkBatch) -> Vec<ExecutedItem<'b>> {
     let job = |item| {
-        let plan = plans::plan(hunter, item);
+        let plan = plans::plan_for_item(hunter, item);
         // The exhaustive search is stored as it stands.
-        let key = (!matches!(item, Item::Execute(_))).then(|| {
+        let key = (!matches!(item, WorkItem::Execute(_))).then(|| {
             let item = postcard::to_vec(item).unwrap_or_default();
             Fnv::default().bytes(&plan.encode()).bytes(&item).number()
         });
-        (item, plan, key, key.and_then(|key| hunter.searches.journal.recall(key)))
+        (
+            item,
+            plan,
+            key,
+            key.and_then(|key| hunter.searches.journal.look_up_result(key)),
+        )
     };
     let jobs = batch.items.iter().map(job).collect();
     let (runner, searches, none) = (&hunter.runner, &hunter.searches, Examined::default());
     // Runs with detection leave time for examining what they showed.
-    let _limit = (!matches!(batch.items[0], Item::Random(_))).then(|| runner.leave_reserve());
+    let _limit = (!matches!(batch.items[0], WorkItem::Random(_))).then(|| runner.reserve_proof_time());
     let examined = match batch.items[0] {
-        Item::Detect { samples: true, .. } => &searches.examined,
-        Item::StaleReads { .. } => &searches.examined_when_stale,
+        WorkItem::Detect { samples: true, .. } => &searches.examined,
+        WorkItem::StaleReads { .. } => &searches.examined_when_stale,
         _ => &none,
     };
     let (flagged, usual) = (&searches.flagged, &runner.baseline.run);
-    let has_sign = |run: &Run| has_sightings(&run.records) || announced(run).len() > announced(usual).len();
+    let has_sign = |run: &Run| has_misuse_or_uaf(&run.records) || failure_lines(run).len() > failure_lines(usual).len();
     let has_conflict =
         |run: &Run| (run.records.suspicions.iter().flatten()).any(|conflict| !flagged.contains(conflict));
-    let (executor, stop) = (runner.executor(), runner.stopper());
+    let (executor, stop) = (runner.executor(), runner.stop_checker());
     executor.map(
         hunter.options.jobs,
         jobs,
         &stop,
         |executor, (item, plan, key, recalled)| {
-            let account = Account::with_limit(batch.limit);
-            let executor = executor.charging(&account);
-            let make = || run(executor, item, &plan, examined);
-            let done = match recalled.map_or_else(make, |result: Uneventful| Ok(Done::Recalled(result.into()))) {
+            let account = Account::with_first_run_limit(batch.limit);
+            let executor = executor.with_cost_account(&account);
+            let make = || run_item(executor, item, &plan, examined);
+            let done = match recalled.map_or_else(make, |result: ReusableRunResult| {
+                Ok(BatchItemResult::Recalled(result.into()))
+            }) {
                 // Nothing that a run has shown is lost. A conflict needs no more of it, and the rest may be a long hang.
                 Err(RunError::Cut(run))
-                    if has_conflict(&run) && !has_sign(&run) && matches!(item, Item::Detect { .. }) =>
+                    if has_conflict(&run) && !has_sign(&run) && matches!(item, WorkItem::Detect { .. }) =>
                 {
                     let mut part = plan.clone();
                     part.extension.second.max_steps = run.records.counts().steps.max(1);
-                    Detection::run(executor, part, Passes::ReadsFrom, examined).map(|made| Done::BeforeCut(made.into()))
+                    Detection::run(executor, part, Passes::ReadsFrom, examined)
+                        .map(|made| BatchItemResult::BeforeCut(made.into()))
                 }
                 Err(RunError::Cut(run)) if has_conflict(&run) || has_sign(&run) => make(),
-                Err(RunError::Cut(_)) => Ok(Done::Cut),
+                Err(RunError::Cut(_)) => Ok(BatchItemResult::Cut),
                 done => done,
             };
-            (item, plan, key, done, account.spent())
+            (item, plan, key, done, account.total_cost())
         },
     )
 }
 
-fn take_in(hunter: &mut Hunter<'_>, made: Vec<Made<'_>>) -> Flow<Vec<Observation>> {
+fn process_results(hunter: &mut HuntState<'_>, made: Vec<ExecutedItem<'_>>) -> StepResult<Vec<ItemResult>> {
     let (is_out_of_time, mut results) = (hunter.runner.stage.stopped(), Vec::new());
     for (item, plan, key, done, cost) in made {
-        let (mut result, must_repeat) = match take_one(hunter, (item, &plan), done?, is_out_of_time) {
-            Err(Halt::Stopped) => break,
+        let (mut result, must_repeat) = match process_result(hunter, (item, &plan), done?, is_out_of_time) {
+            Err(EarlyExit::Stopped) => break,
             taken => taken?,
         };
         result.observation.cost += cost;
@@ -157,12 +173,12 @@ fn take_in(hunter: &mut Hunter<'_>, made: Vec<Made<'_>>) -> Flow<Vec<Observation
             break;
         }
         if let Some(key) = key.filter(|_| end != RunEnd::Cut) {
-            (searches.journal).record(key, (!must_repeat && end != RunEnd::Stopped).then_some(&result));
+            (searches.journal).record_result(key, (!must_repeat && end != RunEnd::Stopped).then_some(&result));
         }
         searches.flagged.extend(&result.suspicions);
         match item {
-            Item::StaleReads { .. } => searches.examined_when_stale.add(&result.suspicions),
-            Item::Detect { samples: true, .. } => searches.examined.add(&result.suspicions),
+            WorkItem::StaleReads { .. } => searches.examined_when_stale.count_flagged_accesses(&result.suspicions),
+            WorkItem::Detect { samples: true, .. } => searches.examined.count_flagged_accesses(&result.suspicions),
             _ => {}
         }
         results.push(result.observation);
@@ -170,70 +186,73 @@ fn take_in(hunter: &mut Hunter<'_>, made: Vec<Made<'_>>) -> Flow<Vec<Observation
     Ok(results)
 }
 
-/// Whether a run failed, was stopped, or showed a misuse or use after free, so that a continuing hunt must repeat it.
-fn is_eventful(hunter: &Hunter<'_>, run: &Run) -> bool {
+/// Whether a run failed, was stopped, or showed a misuse or use after free, so that a resumed search must make it again.
+fn must_be_rerun(hunter: &HuntState<'_>, run: &Run) -> bool {
     let outcome = Outcome::of(run);
-    has_sightings(&run.records) || hunter.runner.judge().harm(run).is_some() || outcome.inconclusive()
+    has_misuse_or_uaf(&run.records) || hunter.runner.judge().failure_of_run(run).is_some() || outcome.inconclusive()
 }
 
-/// Processes the result of one batch item. Returns it, and whether a hunt that continues this one must repeat its run.
-fn take_one(
-    hunter: &mut Hunter<'_>,
-    (item, plan): (&Item, &Plan),
-    done: Done,
+/// Processes the result of one batch item. Returns it, and whether a later search that resumes this one must make its run again.
+fn process_result(
+    hunter: &mut HuntState<'_>,
+    (item, plan): (&WorkItem, &Plan),
+    done: BatchItemResult,
     is_out_of_time: bool,
-) -> Flow<(Uneventful, bool)> {
-    let mut result = Uneventful::default();
+) -> StepResult<(ReusableRunResult, bool)> {
+    let mut result = ReusableRunResult::default();
     let must_repeat = match done {
-        Done::NoRuntime => true,
-        Done::Cut => {
+        BatchItemResult::NoRuntime => true,
+        BatchItemResult::Cut => {
             result.observation.run.end = RunEnd::Cut;
             true
         }
-        Done::BeforeCut(detection) => {
-            result.observation = intake::detection(hunter, *detection)?;
+        BatchItemResult::BeforeCut(detection) => {
+            result.observation = intake::on_detection(hunter, *detection)?;
             result.observation.run.end = RunEnd::Cut;
             true
         }
-        Done::Recalled(recalled) => {
-            hunter.phase.schedules += u32::from(matches!(item, Item::Detect { .. }));
+        BatchItemResult::Recalled(recalled) => {
+            hunter.phase.schedules += u32::from(matches!(item, WorkItem::Detect { .. }));
             result = *recalled;
             false
         }
-        Done::Execution(made) if made.0.was_stopped() && is_out_of_time => return Err(Halt::Stopped),
-        Done::Execution(made) => {
+        BatchItemResult::Execution(made) if made.0.was_first_run_stopped() && is_out_of_time => {
+            return Err(EarlyExit::Stopped);
+        }
+        BatchItemResult::Execution(made) => {
             let (detection, mut expansion) = *made;
             hunter.phase.know(&detection.first);
-            expansion.roles = scripted::new_roles(&detection.first, &hunter.phase.sites, &mut hunter.searches.roles);
-            expansion.has_failed = intake::execution(hunter, detection)?;
+            expansion.roles =
+                scripted::classify_new_operations(&detection.first, &hunter.phase.sites, &mut hunter.searches.roles);
+            expansion.has_failed = intake::on_exhaustive_run(hunter, detection)?;
             result.observation.expansion = Some(expansion);
             true
         }
-        Done::Detection(detection) if matches!(item, Item::StaleReads { .. }) => {
+        BatchItemResult::Detection(detection) if matches!(item, WorkItem::StaleReads { .. }) => {
             let has_new_race;
-            (result.suspicions, has_new_race) = intake::stale_run(hunter, &detection)?;
-            result.observation.run = summary::of(&detection.first);
+            (result.suspicions, has_new_race) = intake::on_stale_read_run(hunter, &detection)?;
+            result.observation.run = summary::summarise_run(&detection.first);
             result.observation.run.processes.clear();
-            has_new_race || detection.runs().any(|run| is_eventful(hunter, run))
+            has_new_race || detection.runs().any(|run| must_be_rerun(hunter, run))
         }
-        Done::Detection(detection) => {
-            let state = |Hunter { phase, .. }: &Hunter<'_>| {
+        BatchItemResult::Detection(detection) => {
+            let state = |HuntState { phase, .. }: &HuntState<'_>| {
                 let all = &phase.candidates;
                 let candidates = (all.len(), all.revision(), all.has_ordered());
                 (candidates, phase.cycle_revision, phase.sampled, phase.limits.clone())
             };
-            let (before, is_eventful) = (state(hunter), detection.runs().any(|run| is_eventful(hunter, run)));
-            result.suspicions = detection.decisive().records.suspicions.concat();
-            result.observation = intake::detection(hunter, *detection)?;
+            let (before, is_eventful) = (state(hunter), detection.runs().any(|run| must_be_rerun(hunter, run)));
+            result.suspicions = detection.first_run_of_last_pass().records.suspicions.concat();
+            result.observation = intake::on_detection(hunter, *detection)?;
             is_eventful || result.observation.news > 0 || before != state(hunter)
         }
-        Done::Run(run) => {
+        BatchItemResult::Run(run) => {
             let had_passing = hunter.ledger.passing_proof.is_some();
-            result.observation = intake::plain_run(hunter, plan, &run)?;
-            if let Item::FreedUses(..) = item {
+            result.observation = intake::on_run_without_detection(hunter, plan, &run)?;
+            if let WorkItem::FreedUses(..) = item {
                 result.observation.run.processes.clear();
             }
-            is_eventful(hunter, &run) || had_passing != hunter.ledger.passing_proof.is_some()
+            must_be_rerun(hunter, &run) || had_passing != hunter.ledger.passing_proof.is_some()
         }
     };
     Ok((result, must_repeat))

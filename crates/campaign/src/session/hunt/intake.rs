@@ -1,7 +1,7 @@
-//! Processes the runs of the searches: their predictions go to the detector's lists, and their symptoms (signs) to the ledger.
+//! Processes the runs of the searches: adds their predicted races to the candidates, and their symptoms, such as failures, to the hunt.
 
-use super::hunter::{Flow, Hunter};
-use super::prove::prove;
+use super::hunter::{HuntState, StepResult};
+use super::prove::prove_pending_bugs;
 use super::{races, same_end};
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::search::summary;
@@ -9,32 +9,34 @@ use deadheat_confirm::failure::happened;
 use deadheat_confirm::sign::signs;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Outcome, Records, Run, RunError};
-use deadheat_model::execution::{Cut, Obstacle};
+use deadheat_model::execution::{LogTruncationReason, Obstacle};
 use deadheat_model::weak::MemoryModel;
-use deadheat_planner::{EdgeClass, EdgeCode, Effort, Observation, Origin, RunEnd};
+use deadheat_planner::{EdgeCodeKind, EdgePriorityTraits, EdgeStartCodeInfo, Effort, ItemResult, RunEnd};
 use deadheat_report::Notice;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::Plan;
 
-/// A single program's synchronisation edges are classified by their code only if a run has more than this many, or has locks made of
-/// atomics. Reading debug information takes time, and few edges are cheap to test wherever they are.
-const MANY_EDGES: usize = 32;
+/// Outside a suite, synchronisation edges (operations whose order may matter) are classified by their code only if a run has more than this
+/// many, or has locks made of atomics. Reading debug information takes time, and few edges are cheap to test wherever they are.
+const MAX_UNCLASSIFIED_EDGES: usize = 32;
 
 /// Processes the detection runs under one schedule, and returns the observation for the planner.
-pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Result<Observation, RunError> {
-    let (mut run, records) = (summary::of(&detection.first), &detection.first.records);
+pub(super) fn on_detection(hunter: &mut HuntState<'_>, mut detection: Detection) -> Result<ItemResult, RunError> {
+    let (mut run, records) = (summary::summarise_run(&detection.first), &detection.first.records);
     hunter.searches.flagged.extend(records.suspicions.iter().flatten());
     hunter.proofs.ends_early |= run.is_costly();
     hunter.phase.know(&detection.first);
     if hunter.depth.varies_schedules {
-        run.classes = classes(hunter, records);
-        let is_try_lock = |(code, _): &(EdgeCode, _)| code.is_try_lock && code.origin != Origin::Runtime;
+        run.classes = classify_edges(hunter, records);
+        let is_try_lock = |(code, _): &(EdgeStartCodeInfo, _)| code.is_try_lock && code.origin != EdgeCodeKind::Runtime;
         run.tries_locks |= hunter.searches.journal.edges.values().any(is_try_lock);
     }
     let runner = &hunter.runner;
-    let limit = detection.was_stopped().then(|| runner.limit_after(&detection.first));
-    let lowered = limit.map(|limit| runner.lower_limit(limit));
-    if detection.was_stopped() && detection.list_until_stopped(runner.executor())? {
+    let limit = detection
+        .was_first_run_stopped()
+        .then(|| runner.limit_after_timeout(&detection.first));
+    let lowered = limit.map(|limit| runner.lower_time_limit(limit));
+    if detection.was_first_run_stopped() && detection.list_racing_pairs_of_stopped_run(runner.executor())? {
         let has_pairs = detection.runs().any(|run| !run.records.pairs.is_empty());
         if !has_pairs && hunter.phase.whole == 0 && runner.stage.stopped() && !runner.stage.interrupted() {
             hunter.phase.limits.say(Limit::ConflictsNotExamined);
@@ -46,24 +48,24 @@ pub(super) fn detection(hunter: &mut Hunter<'_>, mut detection: Detection) -> Re
     if limit.is_some() && hunter.proofs.revision != hunter.phase.candidates.revision() {
         hunter.proofs.limit_after_stop = limit;
     }
-    same_end::keep(hunter, &detection.plan, &detection.first);
-    Ok(Observation {
+    same_end::keep_failing_run(hunter, &detection.plan, &detection.first);
+    Ok(ItemResult {
         run,
-        news: (predicted + hunter.record()) as u32,
-        ..Observation::default()
+        news: (predicted + hunter.record_symptoms()) as u32,
+        ..ItemResult::default()
     })
 }
 
-/// Classifies the synchronisation edges of a run that recorded their full stacks.
-fn classes(hunter: &mut Hunter<'_>, records: &Records) -> Vec<(u64, EdgeClass)> {
+/// Classifies by their code the synchronisation edges (operations whose order may matter) of a run that recorded their full stacks.
+fn classify_edges(hunter: &mut HuntState<'_>, records: &Records) -> Vec<(u64, EdgePriorityTraits)> {
     let (searches, stacks) = (&mut hunter.searches, || {
         records.edge_stacks.iter().flat_map(|of| &of.record)
     });
-    searches.names_edges |= stacks().count() > MANY_EDGES || !records.lock_words.is_empty();
+    searches.names_edges |= stacks().count() > MAX_UNCLASSIFIED_EDGES || !records.lock_words.is_empty();
     let (known, earlier) = (&mut searches.journal.edges, &searches.earlier_functions);
     if searches.names_edges && stacks().any(|(location, _)| !known.contains_key(location)) {
-        for (location, code) in searches.codes.of(records, &hunter.phase.sites) {
-            let class = EdgeClass {
+        for (location, code) in searches.codes.describe_edge_locations(records, &hunter.phase.sites) {
+            let class = EdgePriorityTraits {
                 origin: code.origin,
                 is_release: code.is_release,
                 has_changed: !earlier.is_empty() && !earlier.contains(&code.functions),
@@ -75,8 +77,8 @@ fn classes(hunter: &mut Hunter<'_>, records: &Records) -> Vec<(u64, EdgeClass)> 
     stacks().map(|(location, _)| (*location, class(location))).collect()
 }
 
-/// Adds the symptoms (signs) of a run to the ledger, and tries to prove them.
-fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
+/// Records the symptoms of a run, such as a failure, as possible bugs, and tries to prove them.
+fn prove_run_symptoms(hunter: &mut HuntState<'_>, plan: &Plan, run: &Run) -> StepResult {
     if Outcome::of(run).inconclusive() && !hunter.runner.stage.stopped() {
         hunter.ledger.stopped_runs += 1;
     }
@@ -84,47 +86,47 @@ fn prove_signs(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow {
         return Ok(());
     }
     hunter.runner.judge().submit(plan, run)?;
-    same_end::keep(hunter, plan, run);
-    prove(hunter)
+    same_end::keep_failing_run(hunter, plan, run);
+    prove_pending_bugs(hunter)
 }
 
 /// Processes a run without detection. The run counts as failed for the planner only if some failure fails the test.
-pub(super) fn plain_run(hunter: &mut Hunter<'_>, plan: &Plan, run: &Run) -> Flow<Observation> {
+pub(super) fn on_run_without_detection(hunter: &mut HuntState<'_>, plan: &Plan, run: &Run) -> StepResult<ItemResult> {
     let (outcome, runner) = (Outcome::of(run), &hunter.runner);
     let is_passing = outcome == Outcome::Exit(0) && !run.records.ended_early && !plan.mode.detects();
     if is_passing && runner.baseline.always_fails().is_some() && hunter.ledger.passing_proof.is_none() {
         hunter.ledger.passing_proof = happened(runner.executor(), plan, run)?;
     }
-    let (before, mut observation) = (hunter.ledger.proven_signs(), Observation::default());
-    prove_signs(hunter, plan, run)?;
-    observation.run = summary::of(run);
-    if hunter.runner.baseline.harm(&outcome).is_some() && hunter.ledger.fails_with_failure() {
+    let (before, mut observation) = (hunter.ledger.proven_symptom_count(), ItemResult::default());
+    prove_run_symptoms(hunter, plan, run)?;
+    observation.run = summary::summarise_run(run);
+    if hunter.runner.baseline.harm(&outcome).is_some() && hunter.ledger.fails_test_by_failure() {
         observation.run.end = RunEnd::Failed;
-        observation.news = hunter.ledger.proven_signs().saturating_sub(before) as u32;
+        observation.news = hunter.ledger.proven_symptom_count().saturating_sub(before) as u32;
     }
     Ok(observation)
 }
 
-/// Processes a run with stale reads. Returns the conflicts that it flagged, and whether it has shown a new race.
-pub(super) fn stale_run(hunter: &mut Hunter<'_>, detection: &Detection) -> Flow<(Vec<u64>, bool)> {
-    prove_signs(hunter, &detection.plan, &detection.first)?;
+/// Processes a weak-memory run with stale reads. Returns the possible races that it flagged, and whether it has shown a new race.
+pub(super) fn on_stale_read_run(hunter: &mut HuntState<'_>, detection: &Detection) -> StepResult<(Vec<u64>, bool)> {
+    prove_run_symptoms(hunter, &detection.plan, &detection.first)?;
     // A conflict without stale reads says nothing about the same conflict with them.
-    if hunter.view().stale_failure_on_x86.is_some() || choices(&detection.first).is_empty() {
+    if hunter.summary_for_planner().stale_failure_on_x86.is_some() || choices(&detection.first).is_empty() {
         return Ok((Vec::new(), false));
     }
-    let has_new_race = races::prove_stale(hunter, detection)?;
+    let has_new_race = races::prove_stale_read_races(hunter, detection)?;
     Ok((detection.first.records.suspicions.concat(), has_new_race))
 }
 
 /// Processes a run of the exhaustive search. A run that shows a possible bug is judged like any other schedule. Returns whether it has
 /// shown something that neither a suppression nor the user's baseline accepts.
-pub(super) fn execution(hunter: &mut Hunter<'_>, mut made: Detection) -> Flow<bool> {
+pub(super) fn on_exhaustive_run(hunter: &mut HuntState<'_>, mut made: Detection) -> StepResult<bool> {
     let (first, options, outcome) = (&made.first, hunter.options, Outcome::of(&made.first));
     let cut = first.records.log.as_ref().and_then(|log| log.cut.as_ref());
-    if let Some(Cut::Obstacle(Obstacle::UnlistedCall(name))) = cut
+    if let Some(LogTruncationReason::Obstacle(Obstacle::UnlistedCall(name))) = cut
         && (options.effort == Effort::Exhaustive || options.requires_exhaustive)
     {
-        hunter.notes.add_once(Notice::UnlistedCall(name.as_str().into()));
+        hunter.notes.add_if_new(Notice::UnlistedCall(name.as_str().into()));
     }
     let has_race = |run: &Run| run.records.pairs.iter().any(|pair| pair.precise);
     let has_sign = made.listings.iter().any(|listing| has_race(&listing.run))
@@ -136,19 +138,19 @@ pub(super) fn execution(hunter: &mut Hunter<'_>, mut made: Detection) -> Flow<bo
         return Ok(false);
     }
     if made.plan.extension.weak.is_none() {
-        detection(hunter, made)?;
-        prove(hunter)?;
+        on_detection(hunter, made)?;
+        prove_pending_bugs(hunter)?;
     } else {
         if options.memory_model == MemoryModel::Tso {
-            made = under_tso(hunter, made)?;
+            made = rerun_under_tso(hunter, made)?;
         }
-        stale_run(hunter, &made)?;
+        on_stale_read_run(hunter, &made)?;
     }
-    Ok(outcome.inconclusive() || !hunter.ledger.has_only_accepted())
+    Ok(outcome.inconclusive() || !hunter.ledger.are_all_bugs_accepted())
 }
 
-/// Repeats a run under `tso` and returns that if it makes the same stale reads, so that minimisation stays within that model.
-fn under_tso(hunter: &Hunter<'_>, detection: Detection) -> Result<Detection, RunError> {
+/// Repeats a run under the TSO memory model and returns that if it makes the same stale reads, so that minimisation stays within TSO.
+fn rerun_under_tso(hunter: &HuntState<'_>, detection: Detection) -> Result<Detection, RunError> {
     let mut plan = detection.plan.clone();
     (plan.extension.weak.iter_mut()).for_each(|weak| weak.model = MemoryModel::Tso);
     let again = Detection::run(hunter.runner.executor(), plan, Passes::ReadsFrom, &Examined::default())?;

@@ -1,14 +1,14 @@
-//! Adds claims (possible findings) to the ledger for the detector's predictions, stored candidates and static warnings.
+//! Adds the detector's predictions, stored candidates and static warnings to the hunt's list of possible bugs (the ledger).
 //!
-//! A prediction that matches a suppression is marked as excused before any run tries to prove it.
+//! A prediction that matches a suppression is dismissed before any run tries to prove it.
 
 mod warnings;
 
-pub(super) use warnings::{add_warnings, as_race};
+pub(super) use warnings::{add_static_warnings, warning_to_race};
 
-use super::claim::{Claim, Cycle, Excuse, Race, State};
-use super::hunter::Hunter;
-use super::searchable::has_libraries;
+use super::claim::{BugProofState, DismissalReason, PossibleLockCycle, PossibleRace, TrackedBug};
+use super::hunter::HuntState;
+use super::searchable::calls_prebuilt_libraries;
 use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::waiting_cycle::WaitingCycle;
@@ -20,41 +20,42 @@ use deadheat_report::notice::Limit;
 use std::sync::Arc;
 
 /// Makes the runs of `case` try to pause both threads at the accesses, rather than show that the accesses are unordered.
-pub(super) fn aim_at_meeting(case: &mut Case, candidate: &Candidate) {
+pub(super) fn aim_to_pause_both_threads(case: &mut Case, candidate: &Candidate) {
     let starts = [&candidate.pair.first, &candidate.pair.second].map(|witness| witness.access.bytes.start);
     (case.targets.unordered, case.address) = (false, starts.into_iter().max());
 }
 
 /// Creates the state of the proof attempts for a candidate that this hunt has not tried yet, continuing from any stored attempts.
-pub(super) fn new_case(hunter: &Hunter<'_>, candidate: &Candidate) -> Case {
+pub(super) fn new_proof_state(hunter: &HuntState<'_>, candidate: &Candidate) -> Case {
     let mut case = Case::new(candidate.targets.clone());
     case.run_steps = hunter.runner.baseline.run.records.counts().steps;
     // Beside a prebuilt library the lack of an order rarely shows, and looking for it takes a trap at each entry.
-    case.targets.unordered = hunter.phase.sites.unordered_proves() && (candidate.precise || !has_libraries(hunter));
+    case.targets.unordered =
+        hunter.phase.sites.unordered_proves() && (candidate.precise || !calls_prebuilt_libraries(hunter));
     if !case.targets.unordered {
-        aim_at_meeting(&mut case, candidate);
+        aim_to_pause_both_threads(&mut case, candidate);
     } else if candidate.precise {
         // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
         case.seen = candidate.context.schedule.clone();
     }
-    (hunter.archive).continue_case(&mut case, candidate, hunter.runner.rules.tries);
+    (hunter.archive).restore_race_attempts(&mut case, candidate, hunter.runner.rules.tries);
     case
 }
 
-/// Adds or updates the detector's race candidates in the ledger. Those that a hand-off orders are added only `with_hand_offs`.
-pub(super) fn add_races(hunter: &mut Hunter<'_>, with_hand_offs: bool) {
+/// Adds or updates the detector's race candidates. Those ordered by a value passed under a lock are added only `with_hand_offs`.
+pub(super) fn add_predicted_races(hunter: &mut HuntState<'_>, with_hand_offs: bool) {
     let candidates = std::mem::take(&mut hunter.phase.candidates);
     for candidate in candidates
         .iter()
         .filter(|candidate| with_hand_offs || !candidate.is_ordered)
     {
-        add_race(hunter, candidate);
+        add_or_update_race(hunter, candidate);
     }
     hunter.phase.candidates = candidates;
 }
 
-fn add_race(hunter: &mut Hunter<'_>, candidate: &Candidate) {
-    let index = match hunter.ledger.predicted(&candidate.fingerprint()) {
+fn add_or_update_race(hunter: &mut HuntState<'_>, candidate: &Candidate) {
+    let index = match hunter.ledger.predicted_race_index(&candidate.fingerprint()) {
         Some(index) if hunter.ledger.races[index].about.candidate.precise == candidate.precise => {
             let known = &mut hunter.ledger.races[index].about.candidate;
             (known.seen, known.is_ordered) = (candidate.seen, candidate.is_ordered);
@@ -62,7 +63,7 @@ fn add_race(hunter: &mut Hunter<'_>, candidate: &Candidate) {
         }
         // A case without a proof starts again when its candidate becomes precise.
         Some(index) => {
-            let case = new_case(hunter, candidate);
+            let case = new_proof_state(hunter, candidate);
             let claim = &mut hunter.ledger.races[index];
             (claim.about.candidate, claim.decided) = (candidate.clone(), None);
             if claim.about.case.shown.is_none() {
@@ -71,54 +72,55 @@ fn add_race(hunter: &mut Hunter<'_>, candidate: &Candidate) {
             index
         }
         None => {
-            let race = Race::new(candidate.clone(), new_case(hunter, candidate), true);
+            let race = PossibleRace::new(candidate.clone(), new_proof_state(hunter, candidate), true);
             hunter.ledger.add_race(race)
         }
     };
     if hunter.options.earlier.verdict(candidate) == Verdict::Harmful {
-        hunter.ledger.races[index].decided = Some(State::Excused(Excuse::OtherInput));
-        hunter.ledger.has_stored_harm |= hunter.options.baseline.is_none();
+        hunter.ledger.races[index].decided = Some(BugProofState::Excused(DismissalReason::OtherInput));
+        hunter.ledger.has_stored_failure |= hunter.options.baseline.is_none();
     } else if !hunter.options.suppressions.is_empty() {
-        let predicted = Names::new(&hunter.phase.sites).race(candidate, &Case::new(candidate.targets.clone()));
-        if hunter.ledger.suppresses(&predicted).is_some() {
+        let predicted =
+            Names::new(&hunter.phase.sites).build_race_finding(candidate, &Case::new(candidate.targets.clone()));
+        if hunter.ledger.apply_suppressions(&predicted).is_some() {
             hunter.ledger.suppress_race(index);
         }
     }
 }
 
-/// Adds the detector's lock-order cycles to the ledger. With `notes_limit`, reports how many were left out.
-pub(super) fn add_cycles(hunter: &mut Hunter<'_>, notes_limit: bool) {
+/// Adds the detector's lock-order cycles to the hunt's possible bugs. With `notes_limit`, reports how many were left out.
+pub(super) fn add_lock_cycles(hunter: &mut HuntState<'_>, notes_limit: bool) {
     let (cycles, left_out) = (hunter.phase.cycles.clone()).in_order(&mut Names::new(&hunter.phase.sites));
     if left_out > 0 && notes_limit {
         hunter.phase.limits.say(Limit::DeadlocksNotTried(left_out));
     }
-    cycles.into_iter().for_each(|cycle| add_cycle(hunter, cycle));
+    cycles.into_iter().for_each(|cycle| add_lock_cycle(hunter, cycle));
 }
 
-fn add_cycle(hunter: &mut Hunter<'_>, cycle: WaitingCycle) {
+fn add_lock_cycle(hunter: &mut HuntState<'_>, cycle: WaitingCycle) {
     let ledger = &mut hunter.ledger;
     if let Some(known) = (ledger.cycles.iter_mut()).find(|claim| claim.about.cycle.fingerprint == cycle.fingerprint) {
         known.about.cycle = cycle;
         return;
     }
-    let case = hunter.archive.cycle_case(&cycle, hunter.runner.rules.tries);
+    let case = hunter.archive.restore_cycle_case(&cycle, hunter.runner.rules.tries);
     let mut is_suppressed = || {
         let predicted = cycle.suspected(&mut Names::new(&hunter.phase.sites), &case);
-        ledger.suppresses(&predicted).is_some()
+        ledger.apply_suppressions(&predicted).is_some()
     };
     let excuse = match hunter.options.earlier.shown.contains_key(&cycle.fingerprint) {
-        true => Some(Excuse::OtherInput),
-        false => (!hunter.options.suppressions.is_empty() && is_suppressed()).then_some(Excuse::Suppressed),
+        true => Some(DismissalReason::OtherInput),
+        false => (!hunter.options.suppressions.is_empty() && is_suppressed()).then_some(DismissalReason::Suppressed),
     };
-    ledger.cycles.push(Claim {
-        decided: excuse.map(State::Excused),
-        ..Claim::new(Cycle { cycle, case })
+    ledger.cycles.push(TrackedBug {
+        decided: excuse.map(BugProofState::Excused),
+        ..TrackedBug::new(PossibleLockCycle { cycle, case })
     });
 }
 
-/// Adds the stored candidates and cycles that have one of these labels, or all if there is no label.
-pub(super) fn add_stored(hunter: &mut Hunter<'_>, labels: &[String]) {
-    let stored = hunter.archive.suspicions();
+/// Adds to the hunt's possible bugs the stored race candidates and lock cycles whose id is in `labels`, or all if `labels` is empty.
+pub(super) fn add_stored_candidates(hunter: &mut HuntState<'_>, labels: &[String]) {
+    let stored = hunter.archive.stored_candidates();
     hunter
         .notes
         .extend(stored.is_empty().then_some(Notice::NoStoredCandidates));
@@ -130,7 +132,11 @@ pub(super) fn add_stored(hunter: &mut Hunter<'_>, labels: &[String]) {
         Arc::make_mut(&mut hunter.phase.sites).extend(modules);
         hunter.runner.stage.know_modules(modules);
     }
-    let (candidates, cycles) = hunter.archive.labelled(stored, labels, &hunter.phase.sites);
-    candidates.iter().for_each(|candidate| add_race(hunter, candidate));
-    cycles.into_iter().for_each(|cycle| add_cycle(hunter, cycle));
+    let (candidates, cycles) = hunter
+        .archive
+        .candidates_with_labels(stored, labels, &hunter.phase.sites);
+    candidates
+        .iter()
+        .for_each(|candidate| add_or_update_race(hunter, candidate));
+    cycles.into_iter().for_each(|cycle| add_lock_cycle(hunter, cycle));
 }

@@ -1,11 +1,11 @@
 //! The kinds of hunt. Each is one function over the shared steps, and no step asks which of them is running.
 
-use super::archive::Entry;
-use super::claim::{Excuse, State};
-use super::conclusion::{self, Coverage, until_stopped};
-use super::hunter::{Depth, Hunter};
-use super::other_callers::other_callers;
-use super::prove::prove;
+use super::archive::FindingWithRun;
+use super::claim::{BugProofState, DismissalReason};
+use super::conclusion::{self, SearchEndState, run_until_stopped};
+use super::hunter::{HuntSettings, HuntState};
+use super::other_callers::races_of_other_callers;
+use super::prove::prove_pending_bugs;
 use super::{
     baseline_runs, first_run, intake, least_schedules, notices, predictions, races, report, same_end, search, stalls,
     verdict,
@@ -23,74 +23,79 @@ use deadheat_wire::plan::Plan;
 use std::time::Instant;
 
 /// The search depth of a hunt that checks only the default schedule.
-pub(super) const ONE_SCHEDULE: Depth = Depth {
+pub(super) const DEFAULT_SCHEDULE_SETTINGS: HuntSettings = HuntSettings {
     passes: Passes::ReadsFrom,
     baseline_runs: FIFO_RUNS,
     varies_schedules: false,
 };
 
 /// The result of a hunt, and how far its search has come.
-pub(super) type Done = Result<(Hunt, Coverage), HuntError>;
+pub(super) type HuntRunResult = Result<(Hunt, SearchEndState), HuntError>;
 
 /// Runs the hunt of the `hunt` and `test` commands: a detection run (which a suite may have `given`), proofs, and the search.
-pub(super) fn hunt(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
+pub(super) fn run_full_hunt(hunter: &mut HuntState<'_>, given: Option<Detection>) -> HuntRunResult {
     hunter.depth.varies_schedules = true;
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::detect(hunter, first_run::probing_scope(hunter, given.as_ref()), given)?;
-        prove(hunter)?;
-        races::try_library_pairs(hunter)?;
-        search::search(hunter)?;
-        least_schedules::ensure(hunter)?;
-        hunter.as_proof(same_end::examine)
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_first_detection(hunter, first_run::first_run_scope(hunter, given.as_ref()), given)?;
+        prove_pending_bugs(hunter)?;
+        races::try_library_ordered_races(hunter)?;
+        search::search_schedules(hunter)?;
+        least_schedules::run_minimum_schedules(hunter)?;
+        hunter.track_proof_time(same_end::seek_new_bugs_in_kept_runs)
     })?;
-    let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
-    (hunter.notes).extend(hunter.archive.store.report_fixed(hunter.archive.input, &findings));
-    Ok(finish(hunter, coverage, findings, stats))
+    let (findings, stats) = findings_and_stats(hunter, &coverage)?;
+    (hunter.notes).extend(
+        hunter
+            .archive
+            .store
+            .take_fixed_bug_notices(hunter.archive.input, &findings),
+    );
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
 /// Runs a hunt at the quick effort: a detection run, two or three more under other schedules, and proofs of what they show. A test whose
 /// earlier search `is_reused` needs only the first run.
-pub(super) fn quick(hunter: &mut Hunter<'_>, given: Option<Detection>, is_reused: bool) -> Done {
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::detect(hunter, Scope::Whole, given)?;
-        prove(hunter)?;
-        races::try_library_pairs(hunter)?;
-        stalls::examine(hunter)?;
-        search::detect_whole(hunter)?;
-        prove(hunter)?;
+pub(super) fn run_quick_hunt(hunter: &mut HuntState<'_>, given: Option<Detection>, is_reused: bool) -> HuntRunResult {
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_first_detection(hunter, Scope::Whole, given)?;
+        prove_pending_bugs(hunter)?;
+        races::try_library_ordered_races(hunter)?;
+        stalls::examine_new_failures(hunter)?;
+        search::detect_in_full_run(hunter)?;
+        prove_pending_bugs(hunter)?;
         if !is_reused {
-            least_schedules::detect_in_parallel(hunter)?;
+            least_schedules::detect_with_woken_first(hunter)?;
         }
-        search::try_candidates(hunter)
+        search::make_directed_runs(hunter)
     })?;
-    let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
-    Ok(finish(hunter, coverage, findings, stats))
+    let (findings, stats) = findings_and_stats(hunter, &coverage)?;
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
 /// Proves the races and failures seen in the beginning of a long test. Explaining them is left to the full hunt that follows.
-pub(super) fn prove_beginning(hunter: &mut Hunter<'_>, given: Option<Detection>) -> Done {
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::detect(hunter, Scope::Probe, given)?;
-        prove(hunter)
+pub(super) fn prove_bugs_in_run_prefix(hunter: &mut HuntState<'_>, given: Option<Detection>) -> HuntRunResult {
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_first_detection(hunter, Scope::Probe, given)?;
+        prove_pending_bugs(hunter)
     })?;
     hunter.runner.stage.set_deadline(Some(Instant::now()));
-    conclusion::decide_races(hunter, &coverage);
-    let mut entries = report::predictions(hunter);
-    report::add_signs(hunter, &mut entries);
-    let findings = stored_findings(hunter, entries, Verdict::Suspected);
-    let stats = verdict::figures(hunter, &coverage, |_| false);
-    Ok(finish(hunter, coverage, findings, stats))
+    conclusion::resolve_races(hunter, &coverage);
+    let mut entries = report::race_and_cycle_entries(hunter);
+    report::add_failure_entries(hunter, &mut entries);
+    let findings = store_and_merge_findings(hunter, entries, Verdict::Suspected);
+    let stats = verdict::compute_stats(hunter, &coverage, |_| false);
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
-/// Repeats the run with `plan`, in which the search of a generated test's scenarios saw a possible bug, and tries to prove that bug.
-pub(super) fn follow_lead(hunter: &mut Hunter<'_>, plan: &Plan) -> Done {
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::detect(hunter, Scope::Probe, None)?;
-        baseline_runs::ensure(hunter, true)?;
-        hunter.go_on(true, "detecting")?;
+/// Repeats the run with `plan`, in which a generated test's scenario (calls made by several threads) showed a possible bug, to prove it.
+pub(super) fn prove_scenario_bug(hunter: &mut HuntState<'_>, plan: &Plan) -> HuntRunResult {
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_first_detection(hunter, Scope::Probe, None)?;
+        baseline_runs::ensure_baseline(hunter, true)?;
+        hunter.begin_step(true, "detecting")?;
         if plan.extension.second.keeps_freed_blocks {
             let listing = hunter.runner.executor().run(plan)?;
-            intake::plain_run(hunter, plan, &listing)?;
+            intake::on_run_without_detection(hunter, plan, &listing)?;
         } else {
             let made = Detection::run(
                 hunter.runner.executor(),
@@ -99,79 +104,79 @@ pub(super) fn follow_lead(hunter: &mut Hunter<'_>, plan: &Plan) -> Done {
                 &Examined::default(),
             )?;
             hunter.phase.know(&made.first);
-            intake::execution(hunter, made)?;
+            intake::on_exhaustive_run(hunter, made)?;
         }
-        search::detect_whole(hunter)?;
-        prove(hunter)?;
+        search::detect_in_full_run(hunter)?;
+        prove_pending_bugs(hunter)?;
         // The search of scenarios looks for further races itself.
         let predicted = hunter
             .ledger
             .races
             .iter_mut()
-            .filter(|claim| claim.state() == State::Open);
+            .filter(|claim| claim.state() == BugProofState::Open);
         for claim in predicted.filter(|claim| !claim.about.candidate.precise) {
-            claim.decided = Some(State::Excused(Excuse::OtherSearch));
+            claim.decided = Some(BugProofState::Excused(DismissalReason::OtherSearch));
         }
-        search::try_candidates(hunter)
+        search::make_directed_runs(hunter)
     })?;
-    let (findings, stats) = findings_and_verdict(hunter, &coverage)?;
-    Ok(finish(hunter, coverage, findings, stats))
+    let (findings, stats) = findings_and_stats(hunter, &coverage)?;
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
 /// Runs the `detect` command: lists the candidates of the default schedule. Only API misuses are proven, and there is no verdict.
-pub(super) fn detect(hunter: &mut Hunter<'_>, scope: Scope) -> Done {
+pub(super) fn run_detect_command(hunter: &mut HuntState<'_>, scope: Scope) -> HuntRunResult {
     (hunter.depth.passes, hunter.depth.baseline_runs) = (Passes::Hybrid, 1);
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::detect(hunter, scope, None)?;
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_first_detection(hunter, scope, None)?;
         if hunter.first.scope == Scope::Probe {
-            search::afford_baseline(hunter)?;
+            search::run_baseline_if_affordable(hunter)?;
         }
-        search::detect_whole(hunter)
+        search::detect_in_full_run(hunter)
     })?;
-    conclusion::require_detection(hunter);
-    conclusion::prove_signs(hunter, |sign| matches!(sign, Sign::Misuse(..)));
-    conclusion::decide_races(hunter, &coverage);
-    notices::add_default_failure(hunter);
-    notices::add_limits(hunter);
-    conclusion::require_end(hunter)?;
-    let mut entries = report::predictions(hunter);
+    conclusion::report_if_no_detection(hunter);
+    conclusion::prove_symptoms(hunter, |sign| matches!(sign, Sign::Misuse(..)));
+    conclusion::resolve_races(hunter, &coverage);
+    notices::add_default_crash_notice(hunter);
+    notices::add_limit_notices(hunter);
+    conclusion::fail_if_endless(hunter)?;
+    let mut entries = report::race_and_cycle_entries(hunter);
     entries.iter_mut().for_each(|(finding, _)| finding.unproven = None);
-    report::add_signs(hunter, &mut entries);
-    report::add_warnings(hunter, &mut entries);
-    let findings = stored_findings(hunter, entries, Verdict::Suspected);
-    let stats = verdict::figures(hunter, &coverage, |_| true);
-    let result = verdict::result(hunter, &coverage.progress, (findings, stats), |_| true);
+    report::add_failure_entries(hunter, &mut entries);
+    report::add_warning_entries(hunter, &mut entries);
+    let findings = store_and_merge_findings(hunter, entries, Verdict::Suspected);
+    let stats = verdict::compute_stats(hunter, &coverage, |_| true);
+    let result = verdict::assemble_hunt_result(hunter, &coverage.progress, (findings, stats), |_| true);
     Ok((result, coverage))
 }
 
 /// Runs the `confirm` command: directed runs for the stored candidates with these labels, or for all. There is no verdict.
-pub(super) fn confirm(hunter: &mut Hunter<'_>, labels: &[String]) -> Done {
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::skip_detection(hunter)?;
-        predictions::add_stored(hunter, labels);
-        prove(hunter)?;
-        search::try_candidates(hunter)
+pub(super) fn run_confirm_command(hunter: &mut HuntState<'_>, labels: &[String]) -> HuntRunResult {
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_baseline_as_first_run(hunter)?;
+        predictions::add_stored_candidates(hunter, labels);
+        prove_pending_bugs(hunter)?;
+        search::make_directed_runs(hunter)
     })?;
-    let mut entries = decided_entries(hunter, &coverage, |_, _| Vec::new())?;
+    let mut entries = resolve_to_findings(hunter, &coverage, |_, _| Vec::new())?;
     let findings = match labels {
-        [] => stored_findings(hunter, entries, Verdict::Suspected),
+        [] => store_and_merge_findings(hunter, entries, Verdict::Suspected),
         _ => {
-            report::select(hunter, &mut entries);
-            report::store(hunter, &mut entries, Verdict::Suspected);
+            report::filter_and_group_findings(hunter, &mut entries);
+            report::store_entries(hunter, &mut entries, Verdict::Suspected);
             entries.into_iter().map(|(finding, _)| finding).collect()
         }
     };
-    notices::add_failed_runs(hunter);
-    let stats = verdict::figures(hunter, &coverage, |stats| stats.settled == stats.candidates);
-    Ok(finish(hunter, coverage, findings, stats))
+    notices::add_failed_run_notices(hunter);
+    let stats = verdict::compute_stats(hunter, &coverage, |stats| stats.settled == stats.candidates);
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
 /// Makes the runs specific to `verify`: one with the `old` finding's schedule, and directed runs at its statements (passed as warnings).
 /// They end after `max_steps` scheduling points, unless that is 0. The hunt that follows gives the verdict.
-pub(super) fn verify(hunter: &mut Hunter<'_>, old: &Plan, max_steps: u64) -> Done {
+pub(super) fn make_verify_runs(hunter: &mut HuntState<'_>, old: &Plan, max_steps: u64) -> HuntRunResult {
     hunter.runner.rules.plan.extension.second.max_steps = max_steps;
-    let coverage = until_stopped(hunter, |hunter| {
-        first_run::skip_detection(hunter)?;
+    let coverage = run_until_stopped(hunter, |hunter| {
+        first_run::run_baseline_as_first_run(hunter)?;
         hunter.phase.know(&hunter.runner.baseline.run);
         // Statements and addresses do not carry over to another build.
         let mut plan = Plan {
@@ -183,67 +188,81 @@ pub(super) fn verify(hunter: &mut Hunter<'_>, old: &Plan, max_steps: u64) -> Don
         };
         (plan.extension.weak, plan.extension.third) = (old.extension.weak.clone(), old.extension.third);
         let run = hunter.runner.executor().run(&plan)?;
-        intake::plain_run(hunter, &plan, &run)?;
-        prove(hunter)?;
-        search::try_candidates(hunter)
+        intake::on_run_without_detection(hunter, &plan, &run)?;
+        prove_pending_bugs(hunter)?;
+        search::make_directed_runs(hunter)
     })?;
-    let mut entries = decided_entries(hunter, &coverage, |_, _| Vec::new())?;
+    let mut entries = resolve_to_findings(hunter, &coverage, |_, _| Vec::new())?;
     // The hunt that follows makes the search that an assumption needs. Statements that were tried in vain are not suspected.
     entries.retain(|(finding, _)| finding.verdict != Verdict::Timing);
-    let findings = stored_findings(hunter, entries, Verdict::Timing);
-    notices::add_failed_runs(hunter);
-    let stats = verdict::figures(hunter, &coverage, |stats| stats.settled == stats.candidates);
-    Ok(finish(hunter, coverage, findings, stats))
+    let findings = store_and_merge_findings(hunter, entries, Verdict::Timing);
+    notices::add_failed_run_notices(hunter);
+    let stats = verdict::compute_stats(hunter, &coverage, |stats| stats.settled == stats.candidates);
+    Ok(build_result(hunter, coverage, findings, stats))
 }
 
-/// Resolves every claim in the ledger, and returns the report entries. `further` may add races to the entries of the predictions.
-fn decided_entries(
-    hunter: &mut Hunter<'_>,
-    coverage: &Coverage,
-    further: impl FnOnce(&Hunter<'_>, &[Entry]) -> Vec<Entry>,
-) -> Result<Vec<Entry>, HuntError> {
-    conclusion::explain_findings(hunter, coverage);
-    conclusion::decide_races(hunter, coverage);
-    let mut entries = report::predictions(hunter);
+/// Decides the state of every possible finding, and returns the report entries. `further` may add races to those that were predicted.
+fn resolve_to_findings(
+    hunter: &mut HuntState<'_>,
+    coverage: &SearchEndState,
+    further: impl FnOnce(&HuntState<'_>, &[FindingWithRun]) -> Vec<FindingWithRun>,
+) -> Result<Vec<FindingWithRun>, HuntError> {
+    conclusion::minimise_findings(hunter, coverage);
+    conclusion::resolve_races(hunter, coverage);
+    let mut entries = report::race_and_cycle_entries(hunter);
     let further = further(hunter, &entries);
-    conclusion::decide_signs(hunter, coverage);
-    notices::add_limits(hunter);
-    conclusion::require_end(hunter)?;
-    report::add_signs(hunter, &mut entries);
-    report::add_warnings(hunter, &mut entries);
+    conclusion::resolve_symptoms(hunter, coverage);
+    notices::add_limit_notices(hunter);
+    conclusion::fail_if_endless(hunter)?;
+    report::add_failure_entries(hunter, &mut entries);
+    report::add_warning_entries(hunter, &mut entries);
     entries.extend(further);
     Ok(entries)
 }
 
 /// Stores the entries whose verdict is at least `least`, and returns all findings, merged with those of earlier hunts.
-fn stored_findings(hunter: &mut Hunter<'_>, mut entries: Vec<Entry>, least: Verdict) -> Vec<Finding> {
-    let suppressed = report::select(hunter, &mut entries);
-    report::store(hunter, &mut entries, least);
+fn store_and_merge_findings(
+    hunter: &mut HuntState<'_>,
+    mut entries: Vec<FindingWithRun>,
+    least: Verdict,
+) -> Vec<Finding> {
+    let suppressed = report::filter_and_group_findings(hunter, &mut entries);
+    report::store_entries(hunter, &mut entries, least);
     let mut findings = Vec::from_iter(entries.into_iter().map(|(finding, _)| finding));
-    report::join_stored(hunter, &mut findings, suppressed);
+    report::merge_stored_findings(hunter, &mut findings, suppressed);
     findings
 }
 
-fn findings_and_verdict(hunter: &mut Hunter<'_>, coverage: &Coverage) -> Result<(Vec<Finding>, Stats), HuntError> {
-    conclusion::require_detection(hunter);
-    let callers = |hunter: &Hunter<'_>, entries: &[Entry]| other_callers(hunter, entries, coverage.allowance);
-    let entries = decided_entries(hunter, coverage, callers)?;
-    let findings = stored_findings(hunter, entries, Verdict::Suspected);
+fn findings_and_stats(
+    hunter: &mut HuntState<'_>,
+    coverage: &SearchEndState,
+) -> Result<(Vec<Finding>, Stats), HuntError> {
+    conclusion::report_if_no_detection(hunter);
+    let callers = |hunter: &HuntState<'_>, entries: &[FindingWithRun]| {
+        races_of_other_callers(hunter, entries, coverage.allowance)
+    };
+    let entries = resolve_to_findings(hunter, coverage, callers)?;
+    let findings = store_and_merge_findings(hunter, entries, Verdict::Suspected);
     let is_searched = coverage.progress.is_finished && coverage.progress.is_quiet;
-    let mut stats = verdict::figures(hunter, coverage, |stats| {
+    let mut stats = verdict::compute_stats(hunter, coverage, |stats| {
         stats.settled == stats.candidates && is_searched
     });
-    verdict::give(hunter, coverage, &findings, &mut stats);
-    notices::add_failed_runs(hunter);
+    verdict::set_completeness(hunter, coverage, &findings, &mut stats);
+    notices::add_failed_run_notices(hunter);
     Ok((findings, stats))
 }
 
 /// Builds the hunt's result. A candidate for which time ran out is not marked as tried, so a hunt with another input may try it.
-fn finish(hunter: &mut Hunter<'_>, coverage: Coverage, findings: Vec<Finding>, stats: Stats) -> (Hunt, Coverage) {
+fn build_result(
+    hunter: &mut HuntState<'_>,
+    coverage: SearchEndState,
+    findings: Vec<Finding>,
+    stats: Stats,
+) -> (Hunt, SearchEndState) {
     let tries = hunter.runner.rules.tries;
     let was_tried = |case: &Case| case.settled.is_some() || case.tries >= tries;
     (
-        verdict::result(hunter, &coverage.progress, (findings, stats), was_tried),
+        verdict::assemble_hunt_result(hunter, &coverage.progress, (findings, stats), was_tried),
         coverage,
     )
 }

@@ -1,11 +1,11 @@
 //! Detects whether side effects of earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
 
-use super::hunter::Hunter;
+use super::hunter::HuntState;
 use deadheat_confirm::Isolation;
 use deadheat_confirm::records::Helpers;
 
 /// The path of a file through which one run affects later runs, if there is one and no setup command resets it.
-pub(super) fn unreset_file<'h>(hunter: &'h Hunter<'_>) -> Option<&'h str> {
+pub(super) fn file_leaking_state<'h>(hunter: &'h HuntState<'_>) -> Option<&'h str> {
     let previous = || hunter.options.previous_run.as_ref()?.shared_file.as_deref();
     hunter
         .runner
@@ -16,14 +16,14 @@ pub(super) fn unreset_file<'h>(hunter: &'h Hunter<'_>) -> Option<&'h str> {
 }
 
 /// Whether runs change files that later runs see, so that a run which is cut short would leave files behind.
-pub(super) fn shares_files(hunter: &Hunter<'_>) -> bool {
+pub(super) fn do_runs_share_files(hunter: &HuntState<'_>) -> bool {
     hunter.runner.stage.shared_file().is_some()
         || hunter.runner.baseline.run.records.shared_file.is_some()
         || hunter.runner.stage.has_client()
 }
 
-pub(super) fn is_disturbed(hunter: &Hunter<'_>) -> bool {
-    let shares = unreset_file(hunter).is_some();
+pub(super) fn is_altered_by_past_runs(hunter: &HuntState<'_>) -> bool {
+    let shares = file_leaking_state(hunter).is_some();
     let threads = hunter.runner.baseline.run.records.started_threads();
     let previous = hunter.options.previous_run.as_ref().or(hunter.first.detection.as_ref());
     let differs_from_previous = previous.is_some_and(|previous| {
@@ -34,11 +34,11 @@ pub(super) fn is_disturbed(hunter: &Hunter<'_>) -> bool {
         let fails_now = previous.passed && hunter.runner.baseline.status() != Some(0);
         lost_threads || shares && (changed_once || fails_now)
     });
-    differs_from_previous || shares && !hunter.runner.baseline.is_steady() || suspected_helper(hunter).is_some()
+    differs_from_previous || shares && !hunter.runner.baseline.is_steady() || child_leaking_state(hunter).is_some()
 }
 
 /// The name of the first uninstrumented child process, if its run may have changed the files that later runs start from.
-pub(super) fn suspected_helper(hunter: &Hunter<'_>) -> Option<String> {
+pub(super) fn child_leaking_state(hunter: &HuntState<'_>) -> Option<String> {
     let last = &hunter.runner.baseline.run.records;
     // Overlays hide nearly all that a child writes, so there its timing is the likelier cause of other schedules.
     let is_exposed = !matches!(hunter.runner.stage.isolation, Isolation::Overlay { .. });

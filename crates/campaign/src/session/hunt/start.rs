@@ -1,25 +1,27 @@
 //! Prepares one hunt, and hands its results to the session.
 
-use super::archive::{Archive, require_labels};
-use super::conclusion::Coverage;
-use super::hunter::{Hunter, Proofs, Searches};
-use super::ledger::{Acceptance, Ledger};
+use super::archive::{HuntStore, check_candidate_labels};
+use super::conclusion::SearchEndState;
+use super::hunter::{HuntState, ProofProgress, SearchesState};
+use super::ledger::{FailCriteria, PossibleBugLedger};
 use super::recipes;
-use super::runner::{DEFAULT_TIMEOUT, Deadlines, Runner};
+use super::runner::{DEFAULT_TIMEOUT, Deadlines, HuntRunner};
 use crate::findings::concurrency;
 use crate::options::{Extent, Hunt, HuntError, Options, ablated};
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;
-use crate::program::footprint::{Footprint, Footprints};
+use crate::program::footprint::{DependencyFootprint, FootprintCalculator};
 use crate::progress::Progress;
-use crate::search::edge_codes::EdgeCodes;
-use crate::search::journal::Journal;
-use crate::session::collector::Collector;
+use crate::search::edge_codes::SyncEdgeSourceCodeCache;
+use crate::search::journal::SearchJournal;
+use crate::session::collector::FindingCollector;
 use crate::store::Store;
 use deadheat_confirm::{Host, Program, Stage, StageOptions};
 use deadheat_model::Verdict;
 use deadheat_planner::ablation::VARIABLE;
-use deadheat_planner::{Cost, Effort, Planner, Purse, Reach, RunSummary, Scope, Settings, Traits};
+use deadheat_planner::{
+    Cost, CostBudget, Effort, EnabledSearches, Planner, PlannerSettings, ProgramTraits, RunSummary, Scope,
+};
 use deadheat_report::{Finding, Notice, Trouble};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -28,8 +30,8 @@ use std::time::Instant;
 /// The state that a hunt receives from its session when it starts.
 pub(in crate::session) struct Given<'a> {
     /// The record of an earlier search, which this hunt continues.
-    pub journal: Journal,
-    pub footprints: &'a Footprints,
+    pub journal: SearchJournal,
+    pub footprints: &'a FootprintCalculator,
     pub suite: Option<InSuite<'a>>,
 }
 
@@ -44,11 +46,11 @@ pub(in crate::session) struct InSuite<'a> {
     pub deadline: Option<Instant>,
     /// The test's share of the suite's default budget: the maximum estimated cost of its search. None if no such budget applies.
     pub share: Option<Cost>,
-    pub codes: &'a EdgeCodes<'a>,
-    /// The hashes of the functions at the edges of the test's last search. Other edges are tested first.
+    pub codes: &'a SyncEdgeSourceCodeCache<'a>,
+    /// Hashes of the functions that had synchronisation edges between threads in the test's last search. Other edges are tested first.
     pub earlier_functions: HashSet<u64>,
     /// The fingerprints of the findings that other tests have explained.
-    pub known: HashSet<String>,
+    pub explained_findings: HashSet<String>,
 }
 
 /// The results of a hunt that other tests and the cache use.
@@ -58,10 +60,10 @@ pub(in crate::session) struct Searched {
     pub was_cut: bool,
     /// The hunt made no run of its own, so it has nothing to add to the cache.
     pub is_empty: bool,
-    pub journal: Option<Journal>,
+    pub journal: Option<SearchJournal>,
     /// The combined footprint (what the runs depended on) of the hunt's runs. Computed only in a suite, or if the hunt was cut short.
-    pub footprint: Option<Footprint>,
-    /// The hashes of the functions at the edges between threads that the hunt has seen.
+    pub footprint: Option<DependencyFootprint>,
+    /// The hashes of the functions in which the hunt has seen one thread synchronise with another.
     pub functions: Vec<u64>,
     /// The estimated cost that the hunt's search has spent.
     pub spent: Cost,
@@ -77,7 +79,7 @@ pub(in crate::session) struct Searched {
 pub(in crate::session) fn hunt_one(
     mut program: Program,
     options: &Options,
-    collector: &Collector,
+    collector: &FindingCollector,
     given: Given<'_>,
 ) -> Result<(Hunt, Searched), HuntError> {
     let begun = Instant::now();
@@ -86,22 +88,22 @@ pub(in crate::session) fn hunt_one(
     let (options, unusable_suppressions) = options.with_suppressions_of(&program)?;
     let directory = options.store_directory(&program);
     if let Extent::Confirm(labels) = &options.extent {
-        require_labels(&Store::read(&directory)?, &input, labels)?;
+        check_candidate_labels(&Store::read(&directory)?, &input, labels)?;
     }
     let store = match options.store_is_locked {
-        true => Store::join(&directory)?,
+        true => Store::open_extra_connection(&directory)?,
         false => Store::open(&directory)?,
     };
     // The scenario is no part of the input.
     program.chosen.values.extend(options.scenario.iter().flatten().cloned());
-    let (mut suite, no_codes) = (given.suite, EdgeCodes::default());
+    let (mut suite, no_codes) = (given.suite, SyncEdgeSourceCodeCache::default());
     let stage_options = StageOptions {
         host: suite.as_ref().map(|suite| suite.host.clone()),
         ..options.stage(DEFAULT_TIMEOUT)
     };
     let stage = Stage::new(program, stage_options)?;
     stage.serve_at_once();
-    let archive = Archive {
+    let archive = HuntStore {
         store: &store,
         input: &input,
         options: &options,
@@ -119,26 +121,26 @@ pub(in crate::session) fn hunt_one(
     notes.extend(hunter.runner.stage.isolation.limits().map(Notice::Text));
     notes.extend((!build.debug).then_some(Notice::NoDebugInformation));
     let (hunt, coverage) = match (&options.extent, options.effort) {
-        (Extent::Hunt, Effort::Quick) => recipes::quick(&mut hunter, first, is_reused),
-        (Extent::Hunt, _) => recipes::hunt(&mut hunter, first),
-        (Extent::Beginning, _) => recipes::prove_beginning(&mut hunter, first),
-        (Extent::Lead(plan), _) => recipes::follow_lead(&mut hunter, plan),
-        (Extent::Detect, Effort::Quick) => recipes::detect(&mut hunter, Scope::Whole),
-        (Extent::Detect, _) => recipes::detect(&mut hunter, Scope::Probe),
-        (Extent::Confirm(labels), _) => recipes::confirm(&mut hunter, labels),
-        (Extent::Verify { schedule, max_steps }, _) => recipes::verify(&mut hunter, schedule, *max_steps),
+        (Extent::Hunt, Effort::Quick) => recipes::run_quick_hunt(&mut hunter, first, is_reused),
+        (Extent::Hunt, _) => recipes::run_full_hunt(&mut hunter, first),
+        (Extent::Beginning, _) => recipes::prove_bugs_in_run_prefix(&mut hunter, first),
+        (Extent::Lead(plan), _) => recipes::prove_scenario_bug(&mut hunter, plan),
+        (Extent::Detect, Effort::Quick) => recipes::run_detect_command(&mut hunter, Scope::Whole),
+        (Extent::Detect, _) => recipes::run_detect_command(&mut hunter, Scope::Probe),
+        (Extent::Confirm(labels), _) => recipes::run_confirm_command(&mut hunter, labels),
+        (Extent::Verify { schedule, max_steps }, _) => recipes::make_verify_runs(&mut hunter, schedule, *max_steps),
     }?;
-    Ok(hand_over(hunter, (hunt, &coverage), begun, given.footprints))
+    Ok(collect_hunt_results(hunter, (hunt, &coverage), begun, given.footprints))
 }
 
 fn new_hunter<'a>(
-    archive: Archive<'a>,
-    collector: &'a Collector,
+    archive: HuntStore<'a>,
+    collector: &'a FindingCollector,
     stage: Stage,
-    (journal, suite): (Journal, Option<InSuite<'a>>),
-    no_codes: &'a EdgeCodes<'a>,
+    (journal, suite): (SearchJournal, Option<InSuite<'a>>),
+    no_codes: &'a SyncEdgeSourceCodeCache<'a>,
     begun: Instant,
-) -> Hunter<'a> {
+) -> HuntState<'a> {
     let (options, is_in_suite) = (archive.options, suite.is_some());
     let deadlines = Deadlines {
         begun: (!is_in_suite).then_some(begun),
@@ -147,28 +149,39 @@ fn new_hunter<'a>(
         is_in_suite,
     };
     let (share, codes, earlier_functions, known) = match suite {
-        Some(suite) => (suite.share, suite.codes, suite.earlier_functions, suite.known),
+        Some(suite) => (
+            suite.share,
+            suite.codes,
+            suite.earlier_functions,
+            suite.explained_findings,
+        ),
         None => (None, no_codes, HashSet::new(), HashSet::new()),
     };
-    let runner = Runner::new((options, collector), stage, deadlines, share);
-    let settings = settings(options, runner.rules.tries);
-    let mut ledger = Ledger::new(Acceptance {
+    let runner = HuntRunner::new((options, collector), stage, deadlines, share);
+    let settings = planner_settings(options, runner.rules.tries);
+    let mut ledger = PossibleBugLedger::new(FailCriteria {
         suppressions: &options.suppressions,
         has_baseline: options.baseline.is_some(),
         fails_on: options.fails_on,
     });
     let is_harmful = |stored: &Finding| stored.verdict == Verdict::Harmful && !stored.accesses.is_empty();
-    let fails = |stored: &Finding| ledger.counts(stored) && options.suppressions.suppresses(stored).is_none();
-    ledger.has_stored_harm = archive
-        .findings()
+    let fails = |stored: &Finding| ledger.would_fail_test(stored) && options.suppressions.suppresses(stored).is_none();
+    ledger.has_stored_failure = archive
+        .stored_findings()
         .iter()
         .any(|stored| is_harmful(stored) && fails(stored));
     let mut phase = PhaseOne::after(options.earlier.clone());
     phase.functions.clone_from(&options.functions);
     let first = (Scope::Whole, &RunSummary::default());
-    Hunter {
-        searches: Searches {
-            planner: Planner::new(&settings, Reach::Candidates, Traits::default(), first, None),
+    HuntState {
+        searches: SearchesState {
+            planner: Planner::new(
+                &settings,
+                EnabledSearches::Candidates,
+                ProgramTraits::default(),
+                first,
+                None,
+            ),
             late: None,
             scope: Scope::Whole,
             has_tried_beginning: false,
@@ -183,13 +196,13 @@ fn new_hunter<'a>(
             flagged: Default::default(),
             roles: Default::default(),
         },
-        proofs: Proofs {
+        proofs: ProofProgress {
             known,
-            ..Proofs::default()
+            ..ProofProgress::default()
         },
         options,
         settings,
-        depth: recipes::ONE_SCHEDULE,
+        depth: recipes::DEFAULT_SCHEDULE_SETTINGS,
         collector,
         archive,
         progress: Progress::new(options.quiet),
@@ -199,13 +212,13 @@ fn new_hunter<'a>(
         phase,
         ledger,
         ranking: Default::default(),
-        purse: Purse::new(share),
+        purse: CostBudget::new(share),
         times: Default::default(),
     }
 }
 
-fn settings(options: &Options, tries: u32) -> Settings {
-    Settings {
+fn planner_settings(options: &Options, tries: u32) -> PlannerSettings {
+    PlannerSettings {
         effort: options.effort,
         seed: options.seed,
         switch: options.switch,
@@ -221,13 +234,13 @@ fn settings(options: &Options, tries: u32) -> Settings {
 }
 
 /// Adds the timings to a hunt's report, and collects the results that other hunts and the cache use.
-fn hand_over(
-    hunter: Hunter<'_>,
-    (mut hunt, coverage): (Hunt, &Coverage),
+fn collect_hunt_results(
+    hunter: HuntState<'_>,
+    (mut hunt, coverage): (Hunt, &SearchEndState),
     begun: Instant,
-    footprints: &Footprints,
+    footprints: &FootprintCalculator,
 ) -> (Hunt, Searched) {
-    let Hunter {
+    let HuntState {
         runner,
         mut searches,
         times,
@@ -250,7 +263,7 @@ fn hand_over(
         // The hunt's own budget may be used up.
         stage.set_deadline(runner.deadlines.total);
         let (sites, usual) = (&hunter.phase.sites, &runner.rules.plan.extension);
-        stats.concurrency = Some(concurrency::measure(
+        stats.concurrency = Some(concurrency::measure_concurrency_coverage(
             stage,
             sites,
             usual.ending,
@@ -264,7 +277,7 @@ fn hand_over(
         .store
         .save_hunt(input.program, input.hash(), stage.runs(), stats.seconds)
     {
-        hunt.trouble.get_or_insert_with(|| Trouble::of(error));
+        hunt.trouble.get_or_insert_with(|| Trouble::from_error(error));
     }
     let was_cut = !coverage.progress.is_finished || stats.inconclusive > 0;
     // The exhaustive search that has come furthest is kept. After a failure, the next hunt must find that again.
@@ -285,10 +298,11 @@ fn hand_over(
             .values()
             .map(|(code, _)| code.functions)
             .collect(),
-        spent: purse.spent(),
-        share: (purse.left().map(|left| left + purse.spent())).filter(|_| coverage.has_had_share || !was_cut),
-        footprint: has_footprint.then(|| footprints.of(stage)).flatten(),
-        journal: searches.journal.finish().filter(|_| may_continue),
+        spent: purse.spent_cost(),
+        share: (purse.remaining().map(|left| left + purse.spent_cost()))
+            .filter(|_| coverage.is_budget_spent || !was_cut),
+        footprint: has_footprint.then(|| footprints.footprint_of_runs(stage)).flatten(),
+        journal: searches.journal.into_saved_journal().filter(|_| may_continue),
         generated: (!first.generated.messages.is_empty()).then(|| first.clone()),
         first_finding: hunter.proofs.first_finding,
     };

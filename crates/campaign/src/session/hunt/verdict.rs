@@ -1,11 +1,11 @@
 //! Computes the statistics of a hunt and whether it is complete, from the ledger's claims and the coverage of the searches.
 
-use super::claim::{Excuse, Reported, State};
-use super::conclusion::Coverage;
-use super::hunter::Hunter;
+use super::claim::{BugProofState, DismissalReason, FailureClass};
+use super::conclusion::SearchEndState;
+use super::hunter::HuntState;
 use super::notices;
-use super::searchable::{cannot_enumerate, disabled_searches, library_may_order};
-use super::side_effects::is_disturbed;
+use super::searchable::{disabled_searches, may_library_order_race, why_no_exhaustive_search};
+use super::side_effects::is_altered_by_past_runs;
 use crate::findings::identity;
 use crate::options::Hunt;
 use crate::predict::earlier::HandedOn;
@@ -14,7 +14,7 @@ use deadheat_confirm::sign::Sign;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::Verdict;
 use deadheat_model::execution::Obstacle;
-use deadheat_planner::{Effort, Progress};
+use deadheat_planner::{Effort, HuntProgress};
 use deadheat_report::completeness::{self, Search};
 use deadheat_report::document::{self, Report};
 use deadheat_report::executions::{Executions, Shortfall};
@@ -32,30 +32,34 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
 }
 
 /// Computes the statistics of a hunt. `is_done` says whether it has done all the work that this kind of hunt requires.
-pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn(&Stats) -> bool) -> Stats {
+pub(super) fn compute_stats(
+    hunter: &HuntState<'_>,
+    coverage: &SearchEndState,
+    is_done: impl Fn(&Stats) -> bool,
+) -> Stats {
     let (ledger, runner, progress) = (&hunter.ledger, &hunter.runner, &coverage.progress);
     let races = || {
         ledger
             .races
             .iter()
-            .filter(|claim| claim.is_listed())
+            .filter(|claim| claim.is_reportable())
             .map(|claim| &claim.about)
     };
-    let warnings = || ledger.warnings.iter().filter(|claim| claim.is_listed());
+    let warnings = || ledger.warnings.iter().filter(|claim| claim.is_reportable());
     let cases = || (races().map(|race| &race.case)).chain(warnings().map(|claim| &claim.about.case));
-    let cycles = || (ledger.cycles.iter().filter(|claim| claim.is_listed())).map(|claim| &claim.about.case);
+    let cycles = || (ledger.cycles.iter().filter(|claim| claim.is_reportable())).map(|claim| &claim.about.case);
     let count = |test: fn(&Case) -> bool| cases().filter(|case| test(case)).count() as u32;
     let beside_libraries = races().filter(|race| {
-        library_may_order(hunter, &race.candidate) && race.case.settled.is_some() && race.case.hits == 0
+        may_library_order_race(hunter, &race.candidate) && race.case.settled.is_some() && race.case.hits == 0
     });
     let stopped_tries = (cases().map(|case| case.inconclusive)).chain(cycles().map(|case| case.inconclusive));
-    let (suppressed, rules) = ledger.suppressed();
+    let (suppressed, rules) = ledger.suppression_summary();
     hunter.notes.extend(rules);
     let mut stats = Stats {
         runs: runner.stage.runs(),
         schedules: hunter.phase.schedules,
         candidates: (cases().count() + cycles().count()) as u32,
-        causes: hunter.ranking.causes as u32,
+        causes: hunter.ranking.cause_count as u32,
         settled: count(|case| case.settled.is_some()) + cycles().filter(|case| case.settled.is_some()).count() as u32,
         untried: count(|case| case.tries == 0 && case.settled.is_none()),
         inconclusive: hunter.phase.inconclusive + ledger.stopped_runs + stopped_tries.sum::<u32>(),
@@ -63,7 +67,7 @@ pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn
         plain_seconds: runner.baseline.native_elapsed.as_secs_f64(),
         plain_runs: hunter.options.plain,
         plain_failures: hunter.first.native_failures,
-        first_failure: first_failure(hunter),
+        first_failure: first_failing_run(hunter),
         search: Search {
             quiet_schedules: progress.quiet,
             hand_offs: count(|case| case.settled == Some(Settled::HandOff)),
@@ -83,9 +87,9 @@ pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn
     };
     stats.stopped = match () {
         () if runner.stage.interrupted() => Some(Stop::Interrupted),
-        () if hunter.notes.trouble().is_some() => hunter.notes.trouble().map(Stop::Trouble),
-        () if is_done(&stats) || coverage.has_had_share => None,
-        () if hunter.collector.has_enough() => Some(Stop::FailFast),
+        () if hunter.notes.first_error().is_some() => hunter.notes.first_error().map(Stop::Trouble),
+        () if is_done(&stats) || coverage.is_budget_spent => None,
+        () if hunter.collector.has_reached_fail_fast() => Some(Stop::FailFast),
         () if hunter.options.runs.is_some() => Some(Stop::Tries),
         () => Some(Stop::Budget),
     };
@@ -96,18 +100,23 @@ pub(super) fn figures(hunter: &Hunter<'_>, coverage: &Coverage, is_done: impl Fn
 }
 
 /// Records in `stats` whether the hunt is complete, and if not, which work remains.
-pub(super) fn give(hunter: &mut Hunter<'_>, coverage: &Coverage, findings: &[Finding], stats: &mut Stats) {
-    let earlier_unproven = hunter.ledger.close(findings);
+pub(super) fn set_completeness(
+    hunter: &mut HuntState<'_>,
+    coverage: &SearchEndState,
+    findings: &[Finding],
+    stats: &mut Stats,
+) {
+    let earlier_unproven = hunter.ledger.reconcile_with_report(findings);
     let (runner, ledger) = (&hunter.runner, &hunter.ledger);
     let (baseline, options) = (&runner.baseline, hunter.options);
-    let mut remaining = ledger.remaining();
-    let add = |reason: Remaining| reason.add_to(&mut remaining);
-    let gaps = gaps(hunter, &coverage.progress, stats, &ledger.remaining());
+    let mut remaining = ledger.remaining_work();
+    let add = |reason: Remaining| reason.merge_into(&mut remaining);
+    let gaps = why_incomplete(hunter, &coverage.progress, stats, &ledger.remaining_work());
     (gaps.into_iter().chain(earlier_unproven)).for_each(add);
     if !baseline.has_one_schedule() {
         let has_findings = stats.suppressed > 0
             || (findings.iter()).any(|finding| finding.verdict > Verdict::Suspected || finding.unproven.is_some());
-        let executions = executions(hunter, coverage.progress.executions.as_ref(), has_findings);
+        let executions = dpor_coverage(hunter, coverage.progress.executions.as_ref(), has_findings);
         let is_proven = findings.iter().any(|finding| finding.verdict >= Verdict::Real);
         let is_lacking = options.requires_exhaustive && !is_proven && executions.shortfall.is_some();
         remaining.extend(is_lacking.then_some(Remaining::NotExhaustive { count: 1 }));
@@ -118,29 +127,38 @@ pub(super) fn give(hunter: &mut Hunter<'_>, coverage: &Coverage, findings: &[Fin
     let has_passed = baseline.fifo.contains(&Outcome::Exit(0)) || baseline.fifo.iter().all(is_accepted);
     let record = RunRecord {
         has_ended: hunter.phase.whole > 0,
-        has_passed: has_passed || ledger.passed.any || options.may_fail,
+        has_passed: has_passed || ledger.passed.has_any || options.may_fail,
         // A suite adds what it knows of these two.
         has_all_threads: true,
         has_same_libraries: true,
-        has_checked_output: notices::check_output(hunter),
-        has_had_share: coverage.has_had_share,
+        has_checked_output: notices::check_outputs_match(hunter),
+        has_spent_default_budget: coverage.is_budget_spent,
     };
-    stats.conclude(record, remaining);
+    stats.decide_completeness(record, remaining);
     (stats.effort, stats.disabled) = (Some(reported(options.effort)), disabled_searches(hunter));
 }
 
-/// The reasons why the searches and runs are incomplete, in addition to the reasons that come from unresolved claims (`of_claims`).
-fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Remaining]) -> Vec<Remaining> {
+/// The reasons why the searches and runs are incomplete, in addition to those that come from undecided possible findings (`of_claims`).
+fn why_incomplete(
+    hunter: &HuntState<'_>,
+    progress: &HuntProgress,
+    stats: &Stats,
+    of_claims: &[Remaining],
+) -> Vec<Remaining> {
     let (runner, limits) = (&hunter.runner, &hunter.phase.limits);
     let (baseline, is_interrupted) = (&runner.baseline, runner.stage.interrupted());
-    let (has_enough, has_error) = (hunter.collector.has_enough(), hunter.notes.trouble().is_some());
+    let (has_enough, has_error) = (
+        hunter.collector.has_reached_fail_fast(),
+        hunter.notes.first_error().is_some(),
+    );
     let (quiet, untested) = (progress.is_quiet, progress.untested);
     let is_cut = !progress.is_finished && !has_enough && !is_interrupted && !has_error;
     let is_enumerating =
         hunter.options.effort == Effort::Exhaustive && progress.executions.is_some_and(|made| !made.is_finished);
     let (has_executions_left, is_cut) = (is_cut && is_enumerating, is_cut && !is_enumerating);
     let has_untried = (of_claims.iter()).any(|left| matches!(left, Remaining::UntriedCandidates { .. }));
-    let has_random_left = is_cut && quiet && untested == 0 && !has_untried || hunter.ledger.has_ended_search_in_vain();
+    let has_random_left =
+        is_cut && quiet && untested == 0 && !has_untried || hunter.ledger.has_late_suppressed_finding();
     // A native run cannot be repeated, and neither can baseline runs that differ.
     let wavers = baseline.fifo.contains(&Outcome::Exit(0)) && baseline.fifo.iter().any(|end| end.as_harm().is_some());
     let fails_natively = baseline.fails_natively().is_some() && !baseline.is_bounded();
@@ -150,7 +168,7 @@ fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Re
         (has_executions_left, Remaining::Executions),
         // An interrupt stops the runs under way too; a higher limit would not help them.
         (count > 0 && !is_interrupted, Remaining::StoppedRuns { count }),
-        (is_disturbed(hunter), Remaining::SharedFiles),
+        (is_altered_by_past_runs(hunter), Remaining::SharedFiles),
         (baseline.is_bounded() && runner.has_baseline(), Remaining::BoundedRuns),
         (is_cut && quiet && progress.has_stale_reads_left, Remaining::StaleReads),
         (has_random_left, Remaining::RandomSchedules),
@@ -171,12 +189,12 @@ fn gaps(hunter: &Hunter<'_>, progress: &Progress, stats: &Stats, of_claims: &[Re
 }
 
 /// Summarises what the exhaustive search has covered, and why it is incomplete if it is.
-fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, has_findings: bool) -> Executions {
+fn dpor_coverage(hunter: &HuntState<'_>, progress: Option<&deadheat_dpor::Progress>, has_findings: bool) -> Executions {
     let (made, options) = (progress.copied().unwrap_or_default(), hunter.options);
     let has_failed = has_findings || made.failed > 0 || hunter.runner.baseline.fails_natively().is_some();
     let shortfall = match made.obstacle {
         _ if has_failed => Some(Shortfall::Failure),
-        _ if progress.is_none() => Some(cannot_enumerate(hunter).unwrap_or(Shortfall::NotTried)),
+        _ if progress.is_none() => Some(why_no_exhaustive_search(hunter).unwrap_or(Shortfall::NotTried)),
         Some(Obstacle::TooLong) => Some(Shortfall::TooLong),
         Some(Obstacle::External) => Some(Shortfall::External),
         Some(Obstacle::UnseenCode) => Some(Shortfall::UnseenCode),
@@ -194,8 +212,8 @@ fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, h
         memory_model: options.memory_model.into(),
         max_spurious: options.max_spurious,
         spin_loops: made.spin_loops,
-        has_long_timeouts: made.reached.long_timeout,
-        limits_stale_reads: made.reached.stale_rounds,
+        has_long_timeouts: made.limits_reached.long_timeout,
+        limits_stale_reads: made.limits_reached.stale_rounds,
         preemptions: made.preemptions.filter(|_| is_covered),
         diverged: made.diverged,
         shortfall,
@@ -206,7 +224,7 @@ fn executions(hunter: &Hunter<'_>, progress: Option<&deadheat_dpor::Progress>, h
 }
 
 /// The number of the first run that failed, whatever other schedules lead to.
-fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
+fn first_failing_run(hunter: &HuntState<'_>) -> Option<u64> {
     let baseline = &hunter.runner.baseline;
     // An exit status that all baseline runs have may be the one that is meant.
     let always = baseline.always_fails().filter(|end| !matches!(end, Outcome::Exit(_)));
@@ -216,13 +234,13 @@ fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
         .iter()
         .filter(|claim| match claim.about.sighting.sign {
             Sign::Failure(..) | Sign::FreedAccesses(_) => true,
-            Sign::Stall(..) => claim.about.failure.is_some() && claim.about.reported == Reported::Failure,
+            Sign::Stall(..) => claim.about.failure.is_some() && claim.about.reported == FailureClass::Failure,
             _ => false,
         });
     let failures = failures.filter(
-        |claim| match claim.about.example().map(|example| Outcome::of(&example.run)) {
+        |claim| match claim.about.example_run().map(|example| Outcome::of(&example.run)) {
             Some(Outcome::Deadlock) => true,
-            Some(Outcome::Hang) => matches!(claim.state(), State::Proven | State::CausedBy(_)),
+            Some(Outcome::Hang) => matches!(claim.state(), BugProofState::Proven | BugProofState::CausedBy(_)),
             Some(end) => baseline.harm(&end).is_some() || always.is_some_and(|always| always.alike(&end)),
             None => false,
         },
@@ -231,15 +249,15 @@ fn first_failure(hunter: &Hunter<'_>) -> Option<u64> {
 }
 
 /// Assembles the result of a hunt. `is_assigned` says which candidates need no directed runs of their own with later inputs.
-pub(super) fn result(
-    hunter: &mut Hunter<'_>,
-    progress: &Progress,
+pub(super) fn assemble_hunt_result(
+    hunter: &mut HuntState<'_>,
+    progress: &HuntProgress,
     (findings, mut stats): (Vec<Finding>, Stats),
     is_assigned: impl Fn(&Case) -> bool,
 ) -> Hunt {
     let (archive, ledger, input) = (hunter.archive, &hunter.ledger, hunter.archive.input);
     if stats.inconclusive > 0 || !stats.remaining.is_empty() {
-        notices::add_stopped_run(hunter);
+        notices::add_stopped_run_notice(hunter);
     }
     // One schedule does not show that a bug is fixed.
     let is_checked = stats.complete.get() && hunter.depth.varies_schedules;
@@ -252,10 +270,11 @@ pub(super) fn result(
     let races = ledger
         .races
         .iter()
-        .filter(|claim| claim.is_listed() || claim.state() == State::Unproven);
+        .filter(|claim| claim.is_reportable() || claim.state() == BugProofState::Unproven);
     let assigned =
         (races.map(|claim| &claim.about)).filter(|race| is_assigned(&race.case) && !is_shared(&race.fingerprint));
-    let left_out = (ledger.races.iter()).filter(|claim| claim.state() == State::Excused(Excuse::OtherInput));
+    let left_out =
+        (ledger.races.iter()).filter(|claim| claim.state() == BugProofState::Excused(DismissalReason::OtherInput));
     let handed_on = HandedOn {
         input: input.hash(),
         threads: hunter.runner.baseline.run.records.started_threads(),
@@ -285,7 +304,7 @@ pub(super) fn result(
     Hunt {
         report,
         interrupted: hunter.runner.stage.interrupted(),
-        trouble: hunter.notes.trouble.take(),
+        trouble: hunter.notes.first_error.take(),
         store: archive.store.directory().map(Into::into),
         handed_on,
     }

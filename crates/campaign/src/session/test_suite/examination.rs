@@ -1,39 +1,39 @@
 //! Takes one test of a suite from its first run to its final result.
 
-use super::first_run::{Common, FirstRun, Next};
+use super::first_run::{NextTestStep, SuiteResources, TestFirstRun};
 use crate::options::{Hunt, HuntError, Options, ends_at_first_proof};
-use crate::search::cache::Clean;
-use crate::session::cache_notice;
-use crate::session::collector::Collector;
-use crate::session::continuation::Continuation;
+use crate::search::cache::CleanSearchResult;
+use crate::session::cache_write_error_notice;
+use crate::session::collector::FindingCollector;
+use crate::session::continuation::SearchResumer;
 use crate::session::generated;
 use crate::session::hunt::{Given, InSuite, Searched, reported};
-use crate::suite::discovery::Executed;
-use crate::suite::test_case::Test;
+use crate::suite::discovery::TestCaseExecutionStatus;
+use crate::suite::test_case::SuiteTest;
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_planner::{Cost, Effort};
-use deadheat_report::notice::BaselineNotice;
-use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
+use deadheat_report::notice::DefaultScheduleNotice;
+use deadheat_report::test_result::{Reused, TestResult, TestStatus, TestStatusReason};
 use deadheat_report::{Notice, Remaining, RunRecord, cause};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 /// The run record of a single-threaded program: its only schedule has run to the end and passed.
-pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
+pub(super) const SINGLE_THREADED_RUN_RECORD: RunRecord = RunRecord {
     has_ended: true,
     has_passed: true,
     has_all_threads: true,
     has_same_libraries: true,
     has_checked_output: true,
-    has_had_share: false,
+    has_spent_default_budget: false,
 };
 
 /// The state and the results of one test of a suite so far.
 #[derive(Debug)]
-pub(super) struct Examination {
+pub(super) struct TestState {
     pub result: TestResult,
     /// The test's first run, kept while the test waits for its hunt.
-    pub first: Option<FirstRun>,
+    pub first_run: Option<TestFirstRun>,
     /// The test's first run has ended, and no hunt has counted it among the checked schedules.
     pub has_only_first_run: bool,
     /// The estimated cost of the test's first run with detection. `spent` is the cost of its further runs, not counting proofs.
@@ -45,18 +45,18 @@ pub(super) struct Examination {
     pub lacks_detection: bool,
     /// The test passes only without isolation, on the real file system and network.
     pub needs_real_system: bool,
-    /// The instrumented files that the test's first run loaded.
+    /// The instrumented executable and shared libraries that the test's first run loaded.
     pub modules: Vec<deadheat_wire::record::Module>,
     /// The test's concurrency coverage, if that was measured.
-    pub concurrency: Option<deadheat_report::concurrency::Concurrency>,
+    pub concurrency: Option<deadheat_report::concurrency::ConcurrencyCoverage>,
 }
 
-impl Examination {
+impl TestState {
     /// Creates the state of a test that has not started.
-    pub fn new(test: &Test) -> Examination {
+    pub fn new(test: &SuiteTest) -> TestState {
         let words = [test.program.file.as_os_str()].into_iter();
         let words = words.chain(test.program.args.iter().map(|argument| &**argument));
-        let mut examination = Examination {
+        let mut examination = TestState {
             result: TestResult {
                 name: test.name.clone(),
                 group: test.group.clone(),
@@ -64,7 +64,7 @@ impl Examination {
                 labels: test.labels.clone(),
                 ..TestResult::default()
             },
-            first: None,
+            first_run: None,
             has_only_first_run: false,
             first_cost: 0,
             spent: 0,
@@ -74,43 +74,54 @@ impl Examination {
             modules: Vec::new(),
             concurrency: None,
         };
-        examination.leave_out(Reason::NotStarted);
+        examination.mark_not_searched(TestStatusReason::NotStarted);
         examination
     }
 
     /// The fingerprints of the test's findings whose verdict is at least `verdict`.
-    pub fn fingerprints(&self, verdict: Verdict) -> impl Iterator<Item = String> {
+    pub fn finding_fingerprints(&self, verdict: Verdict) -> impl Iterator<Item = String> {
         let findings = self.hunt.iter().flat_map(|hunt| &hunt.report.findings);
         let proven = findings.filter(move |finding| finding.verdict >= verdict);
         proven.flat_map(|finding| finding.known_as())
     }
 
     /// Records why the test is not searched for bugs, and sets its status to skipped or incomplete accordingly.
-    pub fn leave_out(&mut self, reason: Reason) {
+    pub fn mark_not_searched(&mut self, reason: TestStatusReason) {
         let (status, remaining) = match reason {
-            Reason::Disabled | Reason::SkipsItself | Reason::Configured | Reason::Fixture | Reason::OtherShards => {
-                (TestStatus::Skipped, None)
-            }
-            Reason::NotBuilt | Reason::NotInstrumented(_) | Reason::PassingScript | Reason::UninstrumentedThreads => (
+            TestStatusReason::Disabled
+            | TestStatusReason::SkipsItself
+            | TestStatusReason::Configured
+            | TestStatusReason::Fixture
+            | TestStatusReason::OtherShards => (TestStatus::Skipped, None),
+            TestStatusReason::NotBuilt
+            | TestStatusReason::NotInstrumented(_)
+            | TestStatusReason::PassingScript
+            | TestStatusReason::UninstrumentedThreads => (
                 TestStatus::Incomplete,
                 Some(Remaining::UninstrumentedTests { count: 1 }),
             ),
-            Reason::SetupFailed(_) => (TestStatus::Incomplete, Some(Remaining::FailingTests { count: 1 })),
-            Reason::NotRepeatable(_) => (TestStatus::Incomplete, Some(Remaining::UnrepeatableTests { count: 1 })),
-            Reason::DetectionOnly | Reason::OnlyBeginning => {
+            TestStatusReason::SetupFailed(_) => (TestStatus::Incomplete, Some(Remaining::FailingTests { count: 1 })),
+            TestStatusReason::NotRepeatable(_) => {
+                (TestStatus::Incomplete, Some(Remaining::UnrepeatableTests { count: 1 }))
+            }
+            TestStatusReason::DetectionOnly | TestStatusReason::OnlyBeginning => {
                 (TestStatus::Incomplete, Some(Remaining::NotQuiet { quiet: 0 }))
             }
-            Reason::Text(_) => (TestStatus::Incomplete, Some(Remaining::Error)),
+            TestStatusReason::Text(_) => (TestStatus::Incomplete, Some(Remaining::Error)),
             _ => (TestStatus::Incomplete, Some(Remaining::InputsNotHunted { count: 1 })),
         };
         self.lacks_detection = matches!(remaining, Some(Remaining::Error | Remaining::InputsNotHunted { .. }));
         let result = &mut self.result;
-        result.unchecked = remaining.is_some() && !matches!(reason, Reason::PassingScript | Reason::DetectionOnly);
+        result.unchecked = remaining.is_some()
+            && !matches!(
+                reason,
+                TestStatusReason::PassingScript | TestStatusReason::DetectionOnly
+            );
         (result.status, result.reason, result.remaining) = (status, Some(reason), Vec::from_iter(remaining));
     }
 
     /// Records that the test fails for a reason that is not attributed to a schedule. Its findings are kept.
-    pub fn fail(&mut self, reason: Reason, output: String) {
+    pub fn mark_failed(&mut self, reason: TestStatusReason, output: String) {
         let result = &mut self.result;
         if self.hunt.is_none() {
             result.remaining.clear();
@@ -125,69 +136,82 @@ impl Examination {
         (result.reason, result.output, self.lacks_detection) = (Some(reason), output, false);
     }
 
-    pub fn give_up(&mut self, error: &HuntError, first: Option<&FirstRun>) {
-        self.leave_out(match error {
-            HuntError::Interrupted => Reason::NotStarted,
+    pub fn mark_hunt_error(&mut self, error: &HuntError, first: Option<&TestFirstRun>) {
+        self.mark_not_searched(match error {
+            HuntError::Interrupted => TestStatusReason::NotStarted,
             HuntError::Program(deadheat_confirm::ProgramError::NoSites(file)) => {
-                Reason::NotInstrumented(file.file_name().unwrap_or_default().to_string_lossy().into_owned())
+                TestStatusReason::NotInstrumented(file.file_name().unwrap_or_default().to_string_lossy().into_owned())
             }
-            HuntError::Endless(limit) => Reason::Stopped(*limit),
-            HuntError::Spent => Reason::TooSlow(first.map(|first| first.elapsed).unwrap_or_default()),
-            error => Reason::Text(error.to_string()),
+            HuntError::Endless(limit) => TestStatusReason::Stopped(*limit),
+            HuntError::Spent => TestStatusReason::TooSlow(first.map(|first| first.elapsed).unwrap_or_default()),
+            error => TestStatusReason::Text(error.to_string()),
         });
     }
 
-    /// Makes the test's first run. Afterwards, the field `first` is set if the test needs a hunt.
-    pub fn begin(&mut self, test: &Test, options: &Options, common: Common<'_>, continuation: Option<Continuation>) {
+    /// Makes the test's first run. Afterwards, the field `first_run` is set if the test needs a hunt.
+    pub fn begin_with_first_run(
+        &mut self,
+        test: &SuiteTest,
+        options: &Options,
+        common: SuiteResources<'_>,
+        continuation: Option<SearchResumer>,
+    ) {
         let begun = Instant::now();
-        match self.first_run(test, options, common, continuation) {
+        match self.make_first_run(test, options, common, continuation) {
             Err(HuntError::Interrupted) if self.hunt.is_some() => {
                 self.result.threaded = true;
-                self.leave_out(Reason::OnlyBeginning);
+                self.mark_not_searched(TestStatusReason::OnlyBeginning);
             }
-            Err(error) => self.give_up(&error, None),
+            Err(error) => self.mark_hunt_error(&error, None),
             Ok(mut first) => {
                 self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
-                self.first_cost = first.for_price().cost();
+                self.first_cost = first.stats_for_default_budget().cost();
                 match (&first.next, &first.failure) {
-                    (Next::Hunt, _) => {
-                        self.leave_out(Reason::DetectionOnly);
+                    (NextTestStep::Hunt, _) => {
+                        self.mark_not_searched(TestStatusReason::DetectionOnly);
                         self.has_only_first_run = true;
                         self.result.unchecked = !first.has_passed;
                     }
-                    (Next::Stopped(limit), _) => {
-                        self.leave_out(Reason::Stopped(*limit));
+                    (NextTestStep::Stopped(limit), _) => {
+                        self.mark_not_searched(TestStatusReason::Stopped(*limit));
                         self.result.output.clone_from(&first.output);
                     }
-                    (_, Some(reason)) => self.fail(reason.clone(), first.output.clone()),
+                    (_, Some(reason)) => self.mark_failed(reason.clone(), first.output.clone()),
                     (_, None) => self.conclude_single_threaded(&mut first, test, options, common),
                 }
                 // A run that was stopped may still have shown a bug. If not, further runs would only wait as long again.
                 let has_shown_something = first.detection.as_ref().is_some_and(|detection| {
-                    detection.was_stopped() && (detection.has_flags() || !detection.first.records.misuses.is_empty())
+                    detection.was_first_run_stopped()
+                        && (detection.has_flagged_memory() || !detection.first.records.misuses.is_empty())
                 });
-                self.first = (first.next == Next::Hunt || has_shown_something).then_some(first);
+                self.first_run = (first.next == NextTestStep::Hunt || has_shown_something).then_some(first);
             }
         }
         if let Some(early) = &self.hunt {
             self.result
-                .set_findings(ids(early, options, Verdict::Real..=Verdict::Harmful));
+                .set_findings(new_finding_ids(early, options, Verdict::Real..=Verdict::Harmful));
         }
         self.result.seconds += begun.elapsed().as_secs_f64();
     }
 
     /// Records when the test's first finding was proven, unless that is already recorded. `elapsed` is the time spent in the current step.
-    fn note_first_finding(&mut self, elapsed: Duration, schedules: u32) {
+    fn record_first_finding_time(&mut self, elapsed: Duration, schedules: u32) {
         let result = &mut self.result;
         (result.first_finding_seconds).get_or_insert(result.seconds + elapsed.as_secs_f64());
         result.first_finding_schedules.get_or_insert(schedules);
     }
 
-    fn conclude_single_threaded(&mut self, first: &mut FirstRun, test: &Test, options: &Options, common: Common<'_>) {
-        self.conclude(first.complete(test, ONE_SCHEDULE), Vec::new());
-        self.note_executed(test, first.executed);
-        if first.is_reused() {
+    fn conclude_single_threaded(
+        &mut self,
+        first: &mut TestFirstRun,
+        test: &SuiteTest,
+        options: &Options,
+        common: SuiteResources<'_>,
+    ) {
+        self.set_final_status(first.complete_run_record(test, SINGLE_THREADED_RUN_RECORD), Vec::new());
+        self.adjust_for_unexecuted_cases(test, first.executed);
+        if first.can_reuse_cached_result() {
             self.result.reused = Some(Reused::Result);
         } else if let Some(continuation) = &first.continuation {
             let mut searched = Searched {
@@ -196,26 +220,26 @@ impl Examination {
             };
             // It has had a second run, which looks for uses of freed blocks.
             self.spent = self.first_cost;
-            let clean = Clean {
+            let clean = CleanSearchResult {
                 effort: options.effort,
-                ..Clean::default()
+                ..CleanSearchResult::default()
             };
-            let saved = continuation.save(&mut searched, Some(clean), &test.program, common.footprints);
-            self.result.notices.extend(cache_notice(options, saved));
+            let saved = continuation.save_search_state(&mut searched, Some(clean), &test.program, common.footprints);
+            self.result.notices.extend(cache_write_error_notice(options, saved));
         }
     }
 
-    fn first_run(
+    fn make_first_run(
         &mut self,
-        test: &Test,
+        test: &SuiteTest,
         options: &Options,
-        common: Common<'_>,
-        continuation: Option<Continuation>,
-    ) -> Result<FirstRun, HuntError> {
+        common: SuiteResources<'_>,
+        continuation: Option<SearchResumer>,
+    ) -> Result<TestFirstRun, HuntError> {
         let (begun, mut early) = (Instant::now(), None);
-        let first = FirstRun::of(test, options, common, continuation, &mut early);
+        let first = TestFirstRun::execute(test, options, common, continuation, &mut early);
         if let Some((hunt, proven)) = early {
-            self.note_first_finding(proven - begun, 1);
+            self.record_first_finding_time(proven - begun, 1);
             self.result.runs += hunt.report.stats.runs;
             self.hunt = Some(hunt);
         }
@@ -229,53 +253,62 @@ impl Examination {
             isolate: false,
             ..options.clone()
         };
-        let again = FirstRun::of(test, &unisolated, common, None, &mut None)?;
+        let again = TestFirstRun::execute(test, &unisolated, common, None, &mut None)?;
         self.result.runs += again.runs;
         self.needs_real_system = again.failure.is_none();
         Ok(if self.needs_real_system { again } else { first })
     }
 
     /// Sets the test's final status from the `record` of its runs and the `remaining` work.
-    pub fn conclude(&mut self, record: RunRecord, remaining: Vec<Remaining>) {
-        self.result.conclude(record, remaining);
+    pub fn set_final_status(&mut self, record: RunRecord, remaining: Vec<Remaining>) {
+        self.result.set_status_from_runs(record, remaining);
         (self.result.reason, self.lacks_detection) = (None, false);
         self.result.output.clear();
     }
 
     /// Corrects the result of a test that did not run its test cases to their end.
-    fn note_executed(&mut self, test: &Test, executed: Executed) {
+    fn adjust_for_unexecuted_cases(&mut self, test: &SuiteTest, executed: TestCaseExecutionStatus) {
         let result = &mut self.result;
         let lacks_threads = |left: &Remaining| matches!(left, Remaining::TooFewThreads { .. });
         if result.remaining.iter().any(lacks_threads) {
-            let why = test.one_thread.as_deref().unwrap_or("its body did not run in them");
-            result.reason = Some(Reason::OneThread(why.into()));
+            let why = test
+                .why_single_threaded
+                .as_deref()
+                .unwrap_or("its body did not run in them");
+            result.reason = Some(TestStatusReason::OneThread(why.into()));
         }
         let has_passed_alone = !result.threaded && result.remaining.iter().all(lacks_threads);
         match executed {
-            Executed::Cases => {}
-            Executed::Skipped if has_passed_alone && result.status != TestStatus::Findings => {
-                self.leave_out(Reason::SkipsItself)
+            TestCaseExecutionStatus::Cases => {}
+            TestCaseExecutionStatus::Skipped if has_passed_alone && result.status != TestStatus::Findings => {
+                self.mark_not_searched(TestStatusReason::SkipsItself)
             }
-            Executed::Skipped => drop(result.reason.get_or_insert(Reason::SkipsInPart)),
-            Executed::Nothing => {
-                (result.reason, result.unchecked) = (Some(Reason::NoTestCase), false);
+            TestCaseExecutionStatus::Skipped => drop(result.reason.get_or_insert(TestStatusReason::SkipsInPart)),
+            TestCaseExecutionStatus::Nothing => {
+                (result.reason, result.unchecked) = (Some(TestStatusReason::NoTestCase), false);
                 result.remaining.retain(|left| *left != Remaining::NoPassingRun);
-                result.leave(Remaining::TestsNotExecuted { count: 1 });
+                result.mark_incomplete(Remaining::TestsNotExecuted { count: 1 });
             }
         }
     }
 
     /// Runs the hunt for this test. If the cached result of an earlier search is still valid, it only proves what the first run has shown.
-    pub fn hunt(&mut self, test: &Test, options: &Options, common: Common<'_>, mut suite: InSuite<'_>) {
-        let Some(mut first) = self.first.take() else { return };
+    pub fn run_hunt(
+        &mut self,
+        test: &SuiteTest,
+        options: &Options,
+        common: SuiteResources<'_>,
+        mut suite: InSuite<'_>,
+    ) {
+        let Some(mut first) = self.first_run.take() else { return };
         let begun = Instant::now();
         let own = Options {
-            effort: if first.is_reused() {
+            effort: if first.can_reuse_cached_result() {
                 Effort::Quick
             } else {
                 options.effort
             },
-            requires_exhaustive: options.requires_exhaustive && first.threaded && !first.is_reused(),
+            requires_exhaustive: options.requires_exhaustive && first.threaded && !first.can_reuse_cached_result(),
             previous_run: Some(first.summary.clone()),
             isolate: options.isolate && !self.needs_real_system,
             enough: options.enough.or(ends_at_first_proof().then_some(Verdict::Real)),
@@ -285,25 +318,26 @@ impl Examination {
         let journal = first
             .continuation
             .as_mut()
-            .map(Continuation::take_journal)
+            .map(SearchResumer::take_journal)
             .unwrap_or_default();
         let given = Given {
             journal,
             footprints: common.footprints,
             suite: Some(suite),
         };
-        let result = generated::hunt(test.program.clone(), &own, &Collector::new(&own), given);
+        let result =
+            generated::hunt_program_and_scenarios(test.program.clone(), &own, &FindingCollector::new(&own), given);
         if let Some((proven, schedules)) = result.as_ref().ok().and_then(|(_, searched)| searched.first_finding) {
-            self.note_first_finding(proven - begun, schedules);
+            self.record_first_finding_time(proven - begun, schedules);
         }
         self.result.seconds += begun.elapsed().as_secs_f64();
         self.result.runs += result.as_ref().map_or(0, |(hunt, _)| hunt.report.stats.runs);
         match result {
             // The result of a test that was stopped says more than a hunt without findings.
-            Ok((hunt, _)) if first.next != Next::Hunt && hunt.report.findings.is_empty() => {}
-            Err(_) if first.next != Next::Hunt => {}
+            Ok((hunt, _)) if first.next != NextTestStep::Hunt && hunt.report.findings.is_empty() => {}
+            Err(_) if first.next != NextTestStep::Hunt => {}
             Ok((hunt, searched)) => {
-                self.take_in(hunt, test, &first, &own);
+                self.apply_hunt_result(hunt, test, &first, &own);
                 self.update_cache(test, &first, searched, options, common);
                 if let Some(stats) = self.hunt.as_ref().map(|hunt| &hunt.report.stats) {
                     self.result.search = Some(stats.search.clone());
@@ -313,13 +347,13 @@ impl Examination {
             Err(HuntError::Interrupted) => {}
             Err(error) => match first.failure.take().filter(|_| !first.passes_natively) {
                 Some(reason) => {
-                    self.fail(reason, first.output);
+                    self.mark_failed(reason, first.output);
                     // It may fail because of a race, for which no run has looked.
                     self.lacks_detection = matches!(error, HuntError::Spent);
                     let unsearched = self.lacks_detection.then_some(Remaining::InputsNotHunted { count: 1 });
                     self.result.remaining.extend(unsearched);
                 }
-                None => self.give_up(&error, Some(&first)),
+                None => self.mark_hunt_error(&error, Some(&first)),
             },
         }
     }
@@ -327,13 +361,13 @@ impl Examination {
     /// Completes the test's result from the cache if an earlier search was reused, and otherwise saves this hunt's search in the cache.
     fn update_cache(
         &mut self,
-        test: &Test,
-        first: &FirstRun,
+        test: &SuiteTest,
+        first: &TestFirstRun,
         mut searched: Searched,
         options: &Options,
-        common: Common<'_>,
+        common: SuiteResources<'_>,
     ) {
-        self.spent = first.earlier_share().map_or(searched.spent, |_| 0);
+        self.spent = first.earlier_search_budget().map_or(searched.spent, |_| 0);
         let (Some(hunt), Some(continuation)) = (&mut self.hunt, &first.continuation) else {
             return;
         };
@@ -344,18 +378,21 @@ impl Examination {
             .any(|finding| finding.verdict > Verdict::Suspected);
         let is_clean = !has_findings && self.result.status.has_passed();
         let stats = &mut hunt.report.stats;
-        let saved = match continuation.clean().filter(|_| first.is_reused()) {
-            Some(_) if has_findings => continuation.forget(),
+        let saved = match continuation
+            .cached_clean_result()
+            .filter(|_| first.can_reuse_cached_result())
+        {
+            Some(_) if has_findings => continuation.remove_cache_entry(),
             Some(clean) => {
                 (stats.search, stats.disabled) = (clean.search.clone(), clean.disabled.clone());
                 (stats.candidates, stats.settled) = clean.candidates.max((stats.candidates, stats.settled));
                 if let Some(record) = stats.record.filter(|_| is_clean && !clean.remaining.is_empty()) {
                     let record = RunRecord {
-                        has_had_share: true,
-                        ..first.complete(test, record)
+                        has_spent_default_budget: true,
+                        ..first.complete_run_record(test, record)
                     };
-                    stats.conclude(record, clean.remaining.clone());
-                    self.result.conclude(record, clean.remaining.clone());
+                    stats.decide_completeness(record, clean.remaining.clone());
+                    self.result.set_status_from_runs(record, clean.remaining.clone());
                 }
                 self.result.set_executions(clean.executions);
                 (stats.search.schedules_reused, stats.effort) = (0, Some(reported(options.effort)));
@@ -369,7 +406,7 @@ impl Examination {
             None => {
                 self.result.reused = (stats.search.schedules_reused > 0).then_some(Reused::Progress);
                 // What a suppression has matched must be counted again in each run.
-                let clean = (is_clean && stats.suppressed == 0).then(|| Clean {
+                let clean = (is_clean && stats.suppressed == 0).then(|| CleanSearchResult {
                     search: stats.search.clone(),
                     candidates: (stats.candidates, stats.settled),
                     executions: self.result.executions,
@@ -377,25 +414,25 @@ impl Examination {
                     effort: options.effort,
                     remaining: self.result.remaining.clone(),
                 });
-                continuation.save(&mut searched, clean, &test.program, common.footprints)
+                continuation.save_search_state(&mut searched, clean, &test.program, common.footprints)
             }
         };
-        hunt.report.notices.extend(cache_notice(options, saved));
+        hunt.report.notices.extend(cache_write_error_notice(options, saved));
     }
 
-    fn take_in(&mut self, mut hunt: Hunt, test: &Test, first: &FirstRun, options: &Options) {
+    fn apply_hunt_result(&mut self, mut hunt: Hunt, test: &SuiteTest, first: &TestFirstRun, options: &Options) {
         self.has_only_first_run = false;
-        drop_own_crash(&mut hunt);
-        self.result.timing = ids(&hunt, options, Verdict::Timing..=Verdict::Timing);
-        let ids = ids(&hunt, options, Verdict::Real..=Verdict::Harmful);
+        drop_unconditional_crash(&mut hunt);
+        self.result.timing = new_finding_ids(&hunt, options, Verdict::Timing..=Verdict::Timing);
+        let ids = new_finding_ids(&hunt, options, Verdict::Real..=Verdict::Harmful);
         let report = &mut hunt.report;
         let mut shown = report.findings.iter().filter(|f| f.verdict >= Verdict::Timing);
         let is_explained = shown.any(|finding| finding.harm.is_some());
         let has_findings = report.findings.iter().any(|f| f.verdict >= Verdict::Real);
         let (remaining, executions) = (report.stats.remaining.clone(), report.stats.executions);
         match report.stats.record {
-            Some(record) => self.conclude(first.complete(test, record), remaining),
-            None => self.leave_out(Reason::DetectionOnly),
+            Some(record) => self.set_final_status(first.complete_run_record(test, record), remaining),
+            None => self.mark_not_searched(TestStatusReason::DetectionOnly),
         }
         if has_findings {
             self.result.status = TestStatus::Findings;
@@ -404,14 +441,18 @@ impl Examination {
             self.result.unchecked = !first.has_passed;
         }
         self.result.scenarios = report.stats.scenarios;
-        self.note_executed(test, first.executed);
+        self.adjust_for_unexecuted_cases(test, first.executed);
         let is_own = |notice: &mut Notice| {
             matches!(
                 notice,
                 Notice::Baseline(_) | Notice::Generated(_) | Notice::Run(_) | Notice::MinimisationCut
             )
         };
-        self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();
+        self.result.notices = report
+            .notices
+            .extract_if(.., is_own)
+            .filter(does_notice_add_to_test_status)
+            .collect();
         self.result
             .notices
             .extend(self.needs_real_system.then_some(Notice::RunsUnisolated));
@@ -419,26 +460,27 @@ impl Examination {
         self.hunt = Some(hunt);
         match first.failure.clone().filter(|_| !is_explained) {
             Some(_) if first.passes_natively => {
-                self.fail(Reason::FailsUnderControl, first.output.clone());
+                self.mark_failed(TestStatusReason::FailsUnderControl, first.output.clone());
                 if !has_findings {
                     self.result.status = TestStatus::Incomplete;
                 }
             }
-            Some(reason) => self.fail(reason, first.output.clone()),
+            Some(reason) => self.mark_failed(reason, first.output.clone()),
             None => {}
         }
         if let Some(trouble) = trouble {
-            (self.result.reason, self.lacks_detection) = (Some(Reason::Text(trouble.to_string())), true);
+            (self.result.reason, self.lacks_detection) = (Some(TestStatusReason::Text(trouble.to_string())), true);
         }
         self.result.set_findings(ids);
         self.result.set_executions(executions.filter(|_| first.threaded));
     }
 }
 
-/// The ids of a hunt's findings that have one of these verdicts and are not in the baseline, one for each cause.
-fn ids(hunt: &Hunt, options: &Options, verdicts: RangeInclusive<Verdict>) -> Vec<String> {
+/// The ids of a hunt's findings that have one of these verdicts and are not in the user's baseline of accepted findings, one for each
+/// cause.
+fn new_finding_ids(hunt: &Hunt, options: &Options, verdicts: RangeInclusive<Verdict>) -> Vec<String> {
     let new = match &options.baseline {
-        Some(baseline) => baseline.new_entries(&hunt.report.findings),
+        Some(baseline) => baseline.new_findings(&hunt.report.findings),
         None => hunt.report.findings.iter().collect(),
     };
     let groups = cause::grouped(new);
@@ -450,9 +492,9 @@ fn ids(hunt: &Hunt, options: &Options, verdicts: RangeInclusive<Verdict>) -> Vec
 }
 
 /// Removes a crash that happens natively and under every schedule from the findings: it is the test's own failure, not a concurrency bug.
-fn drop_own_crash(hunt: &mut Hunt) {
+fn drop_unconditional_crash(hunt: &mut Hunt) {
     for notice in &hunt.report.notices {
-        if let Notice::Baseline(BaselineNotice::AllFail {
+        if let Notice::Baseline(DefaultScheduleNotice::AllFail {
             harm, natively: true, ..
         }) = notice
         {
@@ -463,8 +505,8 @@ fn drop_own_crash(hunt: &mut Hunt) {
 }
 
 /// Whether a notice says more than the test's status does.
-fn is_worth_noting(notice: &Notice) -> bool {
-    use BaselineNotice::{ChildrenDie, ExitStatus, SingleThreaded};
+fn does_notice_add_to_test_status(notice: &Notice) -> bool {
+    use DefaultScheduleNotice::{ChildrenDie, ExitStatus, SingleThreaded};
     !matches!(
         notice,
         Notice::Baseline(SingleThreaded | ExitStatus { .. } | ChildrenDie(_))

@@ -3,33 +3,38 @@
 use super::first_run;
 use crate::program::input::shell_word;
 use crate::suite::native;
-use crate::suite::test_case::Test;
+use crate::suite::test_case::SuiteTest;
 use deadheat_confirm::{End, harness};
-use deadheat_report::test_result::Reason;
+use deadheat_report::test_result::TestStatusReason;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::time::Instant;
 
 /// The reason why a test failed in its native run on the real file system, with the end of its output.
-pub(super) type Failure = (Reason, String);
+pub(super) type FixtureFailure = (TestStatusReason, String);
 
 /// Runs a test natively on the real file system.
-pub(super) fn apply(test: &Test, must_stop: &dyn Fn() -> bool) -> Result<(), Failure> {
-    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
-    let finished = native::run(&test.program, &|| must_stop() || begun.elapsed() > timeout);
-    let finished = finished.map_err(|error| (Reason::Text(format!("it cannot be started: {error}")), String::new()))?;
+pub(super) fn run_fixture_natively(test: &SuiteTest, must_stop: &dyn Fn() -> bool) -> Result<(), FixtureFailure> {
+    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(native::DEFAULT_TEST_TIMEOUT));
+    let finished = native::run_and_capture_output(&test.program, &|| must_stop() || begun.elapsed() > timeout);
+    let finished = finished.map_err(|error| {
+        (
+            TestStatusReason::Text(format!("it cannot be started: {error}")),
+            String::new(),
+        )
+    })?;
     let reason = match finished.end {
-        End::Stopped(_) if must_stop() => Some(Reason::NotStarted),
-        end => native::failure(test, end, &finished.stdout, &finished.stderr),
+        End::Stopped(_) if must_stop() => Some(TestStatusReason::NotStarted),
+        end => native::failure_reason(test, end, &finished.stdout, &finished.stderr),
     };
     let output = finished.stdout + &finished.stderr;
-    reason.map_or(Ok(()), |reason| Err((reason, first_run::tail(&output))))
+    reason.map_or(Ok(()), |reason| Err((reason, first_run::output_tail(&output))))
 }
 
 /// A shell command that sets up a test's fixtures again. A replay needs it once the suite has cleaned them up.
-pub(super) fn replay_setup(test: &Test, setups: &[&Test]) -> Option<String> {
+pub(super) fn setup_command_for_replay(test: &SuiteTest, setups: &[&SuiteTest]) -> Option<String> {
     let word = |text: &OsStr| shell_word(text.as_bytes());
-    let command = |setup: &&Test| {
+    let command = |setup: &&SuiteTest| {
         let program = &setup.program;
         let mut words = Vec::new();
         // A run may work in a copy of its directory, and must then be set up there.

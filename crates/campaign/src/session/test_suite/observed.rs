@@ -1,6 +1,7 @@
-//! The races that a program showed in the real run of a test command. That run cannot be repeated, so none of them is proven.
+//! Reports the races that a program showed while the user's own test command ran it. That run cannot be repeated, so none of them is
+//! proven.
 
-use super::examination::{Examination, ONE_SCHEDULE};
+use super::examination::{SINGLE_THREADED_RUN_RECORD, TestState};
 use crate::findings::describe::Names;
 use crate::findings::identity;
 use crate::options::{Hunt, HuntError, Options};
@@ -11,8 +12,8 @@ use crate::predict::limits::Limits;
 use crate::program::input::Input;
 use crate::program::site_index::SiteIndex;
 use crate::store::{Store, StoreError};
-use crate::suite::recording::ObservedRun;
-use crate::suite::test_case::Test;
+use crate::suite::recording::RaceCheckedProcess;
+use crate::suite::test_case::SuiteTest;
 use deadheat_confirm::{Case, ProgramError, Records, Run, RunError};
 use deadheat_model::{Evidence, Verdict};
 use deadheat_planner::Effort;
@@ -22,7 +23,7 @@ use deadheat_report::document::Report;
 use deadheat_report::finding::Finding;
 use deadheat_report::notice::Limit;
 use deadheat_report::stats::Stats;
-use deadheat_report::test_result::Reason;
+use deadheat_report::test_result::TestStatusReason;
 use deadheat_report::unproven::Unproven;
 use deadheat_report::{Notice, Remaining};
 use deadheat_wire::plan::Policy;
@@ -32,8 +33,9 @@ use std::fs::File;
 use std::path::Path;
 use std::time::Instant;
 
-/// Reads the record file of an observed run. `program` is the executable as it was then: a copy, if the command has deleted or rebuilt it.
-fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
+/// Reads the record file that a program wrote while the user's test command ran it. `program` is the executable as it was then: a copy, if
+/// the command has deleted or rebuilt it.
+fn read_observed_run(observed: &RaceCheckedProcess, program: &Path) -> Result<Listing, RunError> {
     let records = File::open(&observed.record).and_then(|file| Records::read(&file, &[]));
     let mut records = records.map_err(RunError::Files)?;
     for module in &mut records.modules {
@@ -52,7 +54,7 @@ fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
 }
 
 /// Names the uninstrumented code (files and inline assembly) that a run has entered.
-fn unseen_places(records: &Records, sites: &SiteIndex) -> Vec<String> {
+fn uninstrumented_code_entered(records: &Records, sites: &SiteIndex) -> Vec<String> {
     let place = |notice: &record::Notice| match notice {
         record::Notice::EnteredUnseen(UnseenPlace::File(place)) | record::Notice::OrderUnknown { place } => {
             Some(place.clone())
@@ -75,7 +77,11 @@ fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Fi
         &Earlier::default(),
     );
     let (untracked, mut names) = (sites.untracked_code(), Names::new(sites));
-    let mut places = [untracked.clone(), unseen_places(&listing.run.records, sites)].concat();
+    let mut places = [
+        untracked.clone(),
+        uninstrumented_code_entered(&listing.run.records, sites),
+    ]
+    .concat();
     places.sort();
     places.dedup();
     for candidate in candidates.in_order() {
@@ -91,19 +97,24 @@ fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Fi
             let finding = Finding {
                 evidence: Some(Evidence::Observed),
                 unproven,
-                ..names.race(&candidate, &Case::new(candidate.targets.clone()))
+                ..names.build_race_finding(&candidate, &Case::new(candidate.targets.clone()))
             };
             all.insert(candidate.fingerprint(), finding);
         }
     }
 }
 
-/// Builds the report of all observed runs of a program. Its findings are not yet stored, nor attributed to their origin in the source.
-fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Report, HuntError> {
+/// Builds the report of all runs that the user's test command made of a program. Its findings are not yet stored, nor attributed to their
+/// origin in the source.
+fn report_of_observed_runs(
+    runs: &[RaceCheckedProcess],
+    program: &Path,
+    options: &Options,
+) -> Result<Report, HuntError> {
     let (mut findings, mut limits, mut sites) = (BTreeMap::new(), Limits::default(), SiteIndex::default());
     let (mut has_sites, mut has_unnamed_races) = (false, false);
     for run in runs {
-        let listing = read(run, program)?;
+        let listing = read_observed_run(run, program)?;
         limits.add(&listing.run);
         has_sites |= listing.run.records.has_sites();
         if !listing.run.records.pairs.is_empty() {
@@ -161,7 +172,7 @@ fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Rep
     })
 }
 
-fn save(findings: &mut [Finding], input: &Input, store: &Store) -> Result<(), StoreError> {
+fn store_findings(findings: &mut [Finding], input: &Input, store: &Store) -> Result<(), StoreError> {
     let (command, mut sources) = (identity::command(input), Sources::default());
     findings
         .iter_mut()
@@ -177,12 +188,12 @@ fn save(findings: &mut [Finding], input: &Input, store: &Store) -> Result<(), St
     })
 }
 
-impl Examination {
-    /// Takes the result of a test from the record files of its observed runs.
-    pub fn observe(
+impl TestState {
+    /// Sets a test's result from the record files that it wrote while the user's test command ran it, without running it again.
+    pub fn conclude_from_observed_runs(
         &mut self,
-        test: &Test,
-        runs: &[ObservedRun],
+        test: &SuiteTest,
+        runs: &[RaceCheckedProcess],
         options: &Options,
         store: &Store,
     ) -> Result<(), HuntError> {
@@ -192,20 +203,20 @@ impl Examination {
             .with_suppressions_of(&test.program)
             .map_or_else(|_| options.clone(), |(own, _)| own);
         let input = options.input_with_outputs(&test.program).map_err(RunError::Files)?;
-        let mut hunt = Hunt::of(report(runs, &test.program.file, &options)?);
-        save(&mut hunt.report.findings, &input, store)?;
+        let mut hunt = Hunt::of(report_of_observed_runs(runs, &test.program.file, &options)?);
+        store_findings(&mut hunt.report.findings, &input, store)?;
         (hunt.handed_on.input, hunt.store) = (input.hash(), store.directory().map(Into::into));
         // The command itself has judged these runs.
         self.result.threaded = true;
-        self.conclude(ONE_SCHEDULE, hunt.report.stats.remaining.clone());
+        self.set_final_status(SINGLE_THREADED_RUN_RECORD, hunt.report.stats.remaining.clone());
         let new = match &options.baseline {
-            Some(baseline) => baseline.new_entries(&hunt.report.findings),
+            Some(baseline) => baseline.new_findings(&hunt.report.findings),
             None => hunt.report.findings.iter().collect(),
         };
         let groups = cause::grouped(new.into_iter().filter(|finding| finding.counts_as() >= Verdict::Real));
         self.result
             .set_findings(groups.iter().map(|group| group.main().id.clone()).collect());
-        self.result.reason = Some(Reason::Observed);
+        self.result.reason = Some(TestStatusReason::Observed);
         (self.result.runs, self.result.seconds) = (runs.len() as u64, begun.elapsed().as_secs_f64());
         self.hunt = Some(hunt);
         Ok(())

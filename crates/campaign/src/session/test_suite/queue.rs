@@ -1,22 +1,25 @@
 //! Runs tests in parallel, in an order that respects fixtures, dependencies, resource locks and serial tests.
 
-use crate::suite::test_case::Test;
+use crate::suite::test_case::SuiteTest;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-/// The relations between tests, by index.
+/// The fixture and dependency relations between the tests of a suite, which are identified by their indices.
 #[derive(Debug, Default)]
-pub(super) struct Graph {
+pub(super) struct TestDependencyGraph {
     /// For each test, the setup tests of the fixtures that it requires.
     pub setups: Vec<Vec<usize>>,
     /// For each test, the tests that must be finished before it starts.
-    after: Vec<Vec<usize>>,
+    predecessors: Vec<Vec<usize>>,
     /// For each test, the tests that must also run if it does: its dependencies, and the setups and cleanups of its fixtures.
     implies: Vec<Vec<usize>>,
 }
 
 /// Maps each key that `keys` returns for some test to the indices of all tests with that key.
-fn index<'t>(tests: &'t [Test], keys: impl Fn(&'t Test) -> &'t [String]) -> HashMap<&'t str, Vec<usize>> {
+fn test_indices_by_key<'t>(
+    tests: &'t [SuiteTest],
+    keys: impl Fn(&'t SuiteTest) -> &'t [String],
+) -> HashMap<&'t str, Vec<usize>> {
     let mut index: HashMap<&str, Vec<usize>> = HashMap::new();
     for (number, test) in tests.iter().enumerate() {
         keys(test)
@@ -26,12 +29,12 @@ fn index<'t>(tests: &'t [Test], keys: impl Fn(&'t Test) -> &'t [String]) -> Hash
     index
 }
 
-impl Graph {
-    pub fn of(tests: &[Test]) -> Graph {
-        let by_key = index(tests, |test| test.relations.key.as_slice());
-        let setups = index(tests, |test| &test.relations.sets_up);
-        let cleanups = index(tests, |test| &test.relations.cleans_up);
-        let users = index(tests, |test| &test.relations.requires);
+impl TestDependencyGraph {
+    pub fn from_tests(tests: &[SuiteTest]) -> TestDependencyGraph {
+        let by_key = test_indices_by_key(tests, |test| test.relations.key.as_slice());
+        let setups = test_indices_by_key(tests, |test| &test.relations.sets_up);
+        let cleanups = test_indices_by_key(tests, |test| &test.relations.cleans_up);
+        let users = test_indices_by_key(tests, |test| &test.relations.requires);
         let all = |index: &HashMap<&str, Vec<usize>>, keys: &[String]| -> Vec<usize> {
             keys.iter()
                 .filter_map(|key| index.get(&**key))
@@ -39,7 +42,7 @@ impl Graph {
                 .copied()
                 .collect()
         };
-        let mut graph = Graph::default();
+        let mut graph = TestDependencyGraph::default();
         for relations in tests.iter().map(|test| &test.relations) {
             let own_setups = all(&setups, &relations.requires);
             let before = [own_setups.clone(), all(&by_key, &relations.depends)].concat();
@@ -47,7 +50,7 @@ impl Graph {
             graph
                 .implies
                 .push([before.clone(), all(&cleanups, &relations.requires)].concat());
-            graph.after.push([before, cleaned].concat());
+            graph.predecessors.push([before, cleaned].concat());
             graph.setups.push(own_setups);
         }
         graph
@@ -67,62 +70,65 @@ impl Graph {
     }
 }
 
-/// The state of the queue when a test starts.
+/// A test that the queue is about to start, with the number of tests that remain.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Turn {
+pub(super) struct StartingTest {
     pub test: usize,
     /// The number of tests that are not finished, including the one that starts.
     pub unfinished: usize,
 }
 
-struct State {
+struct TestQueueState {
     pending: Vec<usize>,
     running: Vec<usize>,
     is_unfinished: Vec<bool>,
 }
 
-struct Queue<'a> {
-    tests: &'a [Test],
-    graph: &'a Graph,
-    state: Mutex<State>,
+struct TestQueue<'a> {
+    tests: &'a [SuiteTest],
+    graph: &'a TestDependencyGraph,
+    state: Mutex<TestQueueState>,
     changed: Condvar,
 }
 
 /// Marks a test as finished when dropped, so that a panic cannot leave the other workers waiting.
-struct Running<'a>(&'a Queue<'a>, usize);
+struct RunningTestGuard<'a>(&'a TestQueue<'a>, usize);
 
-impl Drop for Running<'_> {
+impl Drop for RunningTestGuard<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.lock();
+        let mut state = self.0.lock_state();
         state.running.retain(|test| *test != self.1);
         state.is_unfinished[self.1] = false;
         self.0.changed.notify_all();
     }
 }
 
-impl Queue<'_> {
-    fn lock(&self) -> MutexGuard<'_, State> {
+impl TestQueue<'_> {
+    fn lock_state(&self) -> MutexGuard<'_, TestQueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn may_start(&self, test: usize, state: &State) -> bool {
+    fn can_start_test(&self, test: usize, state: &TestQueueState) -> bool {
         let own = &self.tests[test];
-        let conflicts = |other: &Test| own.serial || other.serial || own.locks.iter().any(|l| other.locks.contains(l));
-        !self.graph.after[test].iter().any(|before| state.is_unfinished[*before])
+        let conflicts =
+            |other: &SuiteTest| own.serial || other.serial || own.locks.iter().any(|l| other.locks.contains(l));
+        !self.graph.predecessors[test]
+            .iter()
+            .any(|before| state.is_unfinished[*before])
             && !state.running.iter().any(|other| conflicts(&self.tests[*other]))
     }
 
     /// Waits until a test may start. None if no test is left.
-    fn next(&self) -> Option<Turn> {
-        let mut state = self.lock();
+    fn wait_for_next_test(&self) -> Option<StartingTest> {
+        let mut state = self.lock_state();
         while !state.pending.is_empty() {
-            let ready = state.pending.iter().position(|test| self.may_start(*test, &state));
+            let ready = state.pending.iter().position(|test| self.can_start_test(*test, &state));
             // If nothing runs and nothing is ready, the dependencies have a cycle.
             if let Some(position) = ready.or(state.running.is_empty().then_some(0)) {
                 let test = state.pending.remove(position);
                 state.running.push(test);
                 let unfinished = state.pending.len() + state.running.len();
-                return Some(Turn { test, unfinished });
+                return Some(StartingTest { test, unfinished });
             }
             state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
@@ -131,14 +137,20 @@ impl Queue<'_> {
 }
 
 /// Calls `job` once for each test of `order`, on up to `workers` threads. Earlier tests start first if they may.
-pub(super) fn run(tests: &[Test], graph: &Graph, order: Vec<usize>, workers: usize, job: &(dyn Fn(Turn) + Sync)) {
+pub(super) fn run_in_parallel(
+    tests: &[SuiteTest],
+    graph: &TestDependencyGraph,
+    order: Vec<usize>,
+    workers: usize,
+    job: &(dyn Fn(StartingTest) + Sync),
+) {
     let mut is_unfinished = vec![false; tests.len()];
     order.iter().for_each(|test| is_unfinished[*test] = true);
     let workers = workers.min(order.len());
-    let queue = Queue {
+    let queue = TestQueue {
         tests,
         graph,
-        state: Mutex::new(State {
+        state: Mutex::new(TestQueueState {
             pending: order,
             running: Vec::new(),
             is_unfinished,
@@ -146,8 +158,8 @@ pub(super) fn run(tests: &[Test], graph: &Graph, order: Vec<usize>, workers: usi
         changed: Condvar::new(),
     };
     let work = || {
-        while let Some(turn) = queue.next() {
-            let _running = Running(&queue, turn.test);
+        while let Some(turn) = queue.wait_for_next_test() {
+            let _running = RunningTestGuard(&queue, turn.test);
             job(turn);
         }
     };
@@ -163,9 +175,9 @@ mod tests {
     const CLEANUP: usize = 0;
 
     /// Builds eight tests, of which 1 and 2 use a fixture, 2 and 3 share a lock, and 4 is serial.
-    fn suite() -> Vec<Test> {
+    fn suite() -> Vec<SuiteTest> {
         let program = Program::find("/bin/true".as_ref(), Vec::new()).unwrap();
-        let mut tests = vec![Test::new("t", program); 8];
+        let mut tests = vec![SuiteTest::new("t", program); 8];
         let one = |name: &str| vec![name.to_owned()];
         tests[SETUP].relations.sets_up = one("F");
         tests[CLEANUP].relations.cleans_up = one("F");
@@ -177,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_test_brings_its_fixture() {
-        let graph = Graph::of(&suite());
+        let graph = TestDependencyGraph::from_tests(&suite());
         assert_eq!(graph.with_prerequisites(&[3, 1]), [CLEANUP, SETUP, 3, 1]);
         assert_eq!(graph.with_prerequisites(&[3]), [3]);
     }
@@ -187,11 +199,17 @@ mod tests {
         let tests = suite();
         for _ in 0..50 {
             let events = Mutex::new(Vec::new());
-            run(&tests, &Graph::of(&tests), (0..8).collect(), 4, &|turn| {
-                events.lock().unwrap().push(turn.test);
-                std::thread::yield_now();
-                events.lock().unwrap().push(turn.test);
-            });
+            run_in_parallel(
+                &tests,
+                &TestDependencyGraph::from_tests(&tests),
+                (0..8).collect(),
+                4,
+                &|turn| {
+                    events.lock().unwrap().push(turn.test);
+                    std::thread::yield_now();
+                    events.lock().unwrap().push(turn.test);
+                },
+            );
             let events = events.into_inner().unwrap();
             let start = |test| events.iter().position(|event| *event == test).unwrap();
             let end = |test| events.iter().rposition(|event| *event == test).unwrap();

@@ -1,31 +1,31 @@
-//! Takes the tests of a suite through their first runs and then, wave by wave, through their searches.
+//! Makes the first run of each test of a suite, and then searches the tests for bugs in successive groups, called waves.
 
-use super::examination::{Examination, ONE_SCHEDULE};
-use super::first_run::{self, Common, FirstRun};
-use super::queue::{self, Graph, Turn};
-use super::recorder::Recorder;
-use super::{Observer, Settings, TestSuite, expectation, fixtures, lock};
-use crate::budget::LARGEST_PART;
-use crate::budget::{Budget, reserve};
+use super::examination::{SINGLE_THREADED_RUN_RECORD, TestState};
+use super::first_run::{self, SuiteResources, TestFirstRun};
+use super::queue::{self, StartingTest, TestDependencyGraph};
+use super::recorder::TestResultRecorder;
+use super::{TestResultObserver, TestSettings, TestSuite, expectation, fixtures, lock_ignoring_poison};
+use crate::budget::MAX_BUDGET_SHARE_DIVISOR;
+use crate::budget::{Budget, time_reserved_for_confirmation};
 use crate::findings::concurrency;
 use crate::options::{Options, ends_at_first_proof};
 use crate::predict::earlier::Earlier;
 use crate::program::site_index::SiteIndex;
 use crate::progress::SuiteProgress;
-use crate::search::edge_codes::EdgeCodes;
+use crate::search::edge_codes::SyncEdgeSourceCodeCache;
 use crate::session::Session;
-use crate::session::continuation::Continuation;
+use crate::session::continuation::SearchResumer;
 use crate::session::hunt::{InSuite, MIN_LIMIT};
-use crate::session::unstored::Unstored;
-use crate::suite::recording::Recorded;
-use crate::suite::test_case::Test;
+use crate::session::unstored::UnstoredFindings;
+use crate::suite::recording::RecordedTestRun;
+use crate::suite::test_case::SuiteTest;
 use deadheat_confirm::Host;
 use deadheat_confirm::Stage;
-use deadheat_planner::price::{self, Pool};
+use deadheat_planner::price::{self, BudgetPool};
 use deadheat_planner::{Cost, Effort};
-use deadheat_report::concurrency::Concurrency;
+use deadheat_report::concurrency::ConcurrencyCoverage;
 use deadheat_report::stats::Price;
-use deadheat_report::test_result::{Reason, TestStatus, Unrepeatable};
+use deadheat_report::test_result::{TestStatus, TestStatusReason, UnrepeatableReason};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::record::Module;
 use std::collections::{HashMap, HashSet};
@@ -34,70 +34,71 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Pass {
+enum SuitePass {
     FirstRuns,
     Searches,
     /// Each test's first run followed directly by its search, so that a fixture is set up only once.
     Whole,
 }
 
-/// What is to be done with one test.
+/// Identifies one test to work on, the pass over the suite that it is in, and whether the suite's default budget limits its search.
 #[derive(Clone, Copy)]
-struct Job {
-    pass: Pass,
+struct TestJob {
+    pass: SuitePass,
     number: usize,
-    has_price: bool,
+    uses_default_budget: bool,
 }
 
-pub(super) struct Runner<'a> {
+pub(super) struct SuiteRunner<'a> {
     session: &'a Session<'a>,
     suite: &'a TestSuite,
-    graph: Graph,
+    graph: TestDependencyGraph,
     workers: usize,
-    examinations: Vec<Mutex<Examination>>,
+    examinations: Vec<Mutex<TestState>>,
     /// Whether each test's native run on the real file system succeeded in this pass. A test without such a run has no entry.
-    applied: Mutex<HashMap<usize, bool>>,
+    fixture_outcomes: Mutex<HashMap<usize, bool>>,
     /// The instrumented sites of each executable, cached so that they are read only once.
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
     host: Arc<Host>,
-    codes: EdgeCodes<'a>,
-    /// The fingerprints of the findings of earlier waves that fail the suite. Tests share nothing else, since each has its own data and checks.
-    known: HashSet<String>,
-    /// The budget share of each test in the current wave of searches, by test index.
+    codes: SyncEdgeSourceCodeCache<'a>,
+    /// The fingerprints of the suite-failing findings from groups of tests that were searched earlier. Tests share nothing else, since each
+    /// has its own data and checks.
+    earlier_findings: HashSet<String>,
+    /// The cost budget of each test in the group (wave) that is being searched, by test index.
     shares: HashMap<usize, Cost>,
     /// The budget that each test with fixtures or dependencies gets from the suite's common pool.
-    related_part: Cost,
+    related_test_budget: Cost,
     progress: SuiteProgress,
-    observer: &'a Observer<'a>,
-    recorder: &'a Recorder<'a>,
-    unstored: Mutex<Unstored>,
+    observer: &'a TestResultObserver<'a>,
+    recorder: &'a TestResultRecorder<'a>,
+    unstored: Mutex<UnstoredFindings>,
 }
 
-impl<'a> Runner<'a> {
+impl<'a> SuiteRunner<'a> {
     pub fn new(
         session: &'a Session<'a>,
         suite: &'a TestSuite,
         workers: usize,
-        examinations: Vec<Examination>,
-        observer: &'a Observer<'a>,
-        recorder: &'a Recorder<'a>,
-    ) -> Runner<'a> {
-        Runner {
+        examinations: Vec<TestState>,
+        observer: &'a TestResultObserver<'a>,
+        recorder: &'a TestResultRecorder<'a>,
+    ) -> SuiteRunner<'a> {
+        SuiteRunner {
             session,
             suite,
-            graph: Graph::of(&suite.tests),
+            graph: TestDependencyGraph::from_tests(&suite.tests),
             workers,
             examinations: examinations.into_iter().map(Mutex::new).collect(),
-            applied: Mutex::default(),
+            fixture_outcomes: Mutex::default(),
             sites: Mutex::default(),
             host: Arc::default(),
-            codes: EdgeCodes::with_functions(&session.footprints),
-            known: HashSet::new(),
+            codes: SyncEdgeSourceCodeCache::with_function_hashes(&session.footprints),
+            earlier_findings: HashSet::new(),
             shares: HashMap::new(),
-            related_part: 0,
+            related_test_budget: 0,
             progress: SuiteProgress::new(
                 suite.settings.iter().flatten().count(),
-                suite.pool,
+                suite.unassigned_budget,
                 session.options.quiet,
                 session.options.announce,
             ),
@@ -109,29 +110,36 @@ impl<'a> Runner<'a> {
 
     /// Runs and searches the `selected` tests. Returns the state of all tests, the findings that could not be stored, and the figures of
     /// the suite's default budget with the time that it was expected to take.
-    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored, (Option<Price>, Option<Duration>)) {
+    pub fn run_selected_tests(
+        mut self,
+        selected: &[usize],
+    ) -> (Vec<TestState>, UnstoredFindings, (Option<Price>, Option<Duration>)) {
         let is_related = |test: &usize| {
             let relations = &self.suite.tests[*test].relations;
-            relations.has_effect() || !relations.requires.is_empty() || !relations.depends.is_empty()
+            relations.is_needed_for_side_effects() || !relations.requires.is_empty() || !relations.depends.is_empty()
         };
         let (related, independent): (Vec<usize>, Vec<usize>) = selected.iter().partition(|test| is_related(test));
         // A total budget may end at any test, so then even fixtures are set up twice.
-        let is_capped = self.budget().deadline().is_some();
-        self.run(Pass::FirstRuns, if is_capped { selected } else { &independent });
-        let waiting = self.waiting(&independent);
+        let is_capped = self.session_budget().deadline().is_some();
+        self.run_pass(SuitePass::FirstRuns, if is_capped { selected } else { &independent });
+        let waiting = self.tests_awaiting_hunt(&independent);
         // The first runs of related tests may be still to come, so each gets an equal part of the pool.
-        self.related_part = self.suite.pool / (waiting.len() + related.len()).max(1) as Cost;
+        self.related_test_budget = self.suite.unassigned_budget / (waiting.len() + related.len()).max(1) as Cost;
         match is_capped {
-            true => self.run(Pass::Searches, &self.waiting(&related)),
-            false => self.run(Pass::Whole, &related),
+            true => self.run_pass(SuitePass::Searches, &self.tests_awaiting_hunt(&related)),
+            false => self.run_pass(SuitePass::Whole, &related),
         }
         selected.iter().for_each(|test| {
-            self.known
-                .extend(lock(&self.examinations[*test]).fingerprints(self.session.options.fails_on))
+            self.earlier_findings.extend(
+                lock_ignoring_poison(&self.examinations[*test]).finding_fingerprints(self.session.options.fails_on),
+            )
         });
-        let expected = self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
-        let price = self.progress.price();
-        self.progress.finish();
+        let expected = self.search_in_waves(
+            &waiting,
+            self.suite.unassigned_budget - self.related_test_budget * related.len() as Cost,
+        );
+        let price = self.progress.default_budget_usage();
+        self.progress.clear_bar();
         let examinations = self
             .examinations
             .into_iter()
@@ -144,116 +152,127 @@ impl<'a> Runner<'a> {
     }
 
     /// The subset of `tests` that have had their first run and wait for their hunts.
-    fn waiting(&self, tests: &[usize]) -> Vec<usize> {
+    fn tests_awaiting_hunt(&self, tests: &[usize]) -> Vec<usize> {
         tests
             .iter()
             .copied()
-            .filter(|test| lock(&self.examinations[*test]).first.is_some())
+            .filter(|test| lock_ignoring_poison(&self.examinations[*test]).first_run.is_some())
             .collect()
     }
 
-    /// Searches these tests in waves, dividing the budget `pool` among them. Returns the expected CPU time of the whole suite, if any test
-    /// gets a share.
+    /// Searches these tests in successive groups (waves), dividing the budget `pool` among them. Returns the expected CPU time of the whole
+    /// suite, if any test gets a part of that budget.
     fn search_in_waves(&mut self, tests: &[usize], pool: Cost) -> Option<Duration> {
         let describe = |test: &usize| {
-            let examination = lock(&self.examinations[*test]);
-            let first = examination.first.as_ref();
+            let examination = lock_ignoring_poison(&self.examinations[*test]);
+            let first = examination.first_run.as_ref();
             let has_price = self.suite.settings[*test]
                 .as_ref()
                 .is_some_and(|own| own.budget.is_none());
-            let has_share = has_price && first.is_some_and(FirstRun::needs_share);
-            (first.map(FirstRun::for_price).unwrap_or_default(), has_share)
+            let has_share = has_price && first.is_some_and(TestFirstRun::needs_budget_share);
+            (
+                first.map(TestFirstRun::stats_for_default_budget).unwrap_or_default(),
+                has_share,
+            )
         };
-        let (firsts, has_share): (Vec<price::FirstRun>, Vec<bool>) = tests.iter().map(describe).unzip();
+        let (firsts, has_share): (Vec<price::FirstRunStats>, Vec<bool>) = tests.iter().map(describe).unzip();
         let priced = |at: &usize| has_share[*at];
         let first_time = |at: usize| {
-            lock(&self.examinations[tests[at]])
-                .first
+            lock_ignoring_poison(&self.examinations[tests[at]])
+                .first_run
                 .as_ref()
                 .map(|first| first.elapsed)
         };
         let timed = (0..tests.len())
             .filter(priced)
             .filter_map(|at| Some((firsts[at], first_time(at)?)));
-        let expected = self.announce_time(&Vec::from_iter(timed), pool);
-        let mut pool = Pool::new(pool, (0..tests.len()).filter(priced).map(|at| &firsts[at]));
-        for wave in price::waves(&firsts) {
-            let grant = |at: usize| (tests[at], pool.grant(&firsts[at]));
+        let expected = self.announce_expected_time(&Vec::from_iter(timed), pool);
+        let mut pool = BudgetPool::new(pool, (0..tests.len()).filter(priced).map(|at| &firsts[at]));
+        for wave in price::batch_tests_by_priority(&firsts) {
+            let grant = |at: usize| (tests[at], pool.grant_budget(&firsts[at]));
             self.shares = wave.iter().copied().filter(priced).map(grant).collect();
             let wave = Vec::from_iter(wave.into_iter().map(|at| tests[at]));
-            self.run(Pass::Searches, &wave);
+            self.run_pass(SuitePass::Searches, &wave);
             for test in wave {
-                let examination = lock(&self.examinations[test]);
+                let examination = lock_ignoring_poison(&self.examinations[test]);
                 let has_ended_early = ends_at_first_proof() && examination.result.status == TestStatus::Findings;
                 let share = self.shares.get(&test).filter(|_| !has_ended_early);
-                pool.take_back(share.map_or(0, |share| share - examination.spent));
-                self.known
-                    .extend(examination.fingerprints(self.session.options.fails_on));
+                pool.return_unspent(share.map_or(0, |share| share - examination.spent));
+                self.earlier_findings
+                    .extend(examination.finding_fingerprints(self.session.options.fails_on));
             }
         }
         expected
     }
 
     /// Prints and returns how long the suite should take, estimated from the first runs of the tests that wait for a budget share.
-    fn announce_time(&self, tests: &[(price::FirstRun, Duration)], pool: Cost) -> Option<Duration> {
-        if tests.is_empty() || self.is_over() {
+    fn announce_expected_time(&self, tests: &[(price::FirstRunStats, Duration)], pool: Cost) -> Option<Duration> {
+        if tests.is_empty() || self.must_stop_suite() {
             return None;
         }
-        let so_far = Duration::from_secs_f64(self.examinations.iter().map(|test| lock(test).result.seconds).sum());
-        let expected = so_far + expectation::of_searches(tests, pool);
-        self.progress.expect(tests.len(), expected);
+        let so_far = Duration::from_secs_f64(
+            self.examinations
+                .iter()
+                .map(|test| lock_ignoring_poison(test).result.seconds)
+                .sum(),
+        );
+        let expected = so_far + expectation::estimate_search_time(tests, pool);
+        self.progress.print_time_estimate(tests.len(), expected);
         Some(expected)
     }
 
-    fn run(&self, pass: Pass, wanted: &[usize]) {
-        lock(&self.applied).clear();
+    fn run_pass(&self, pass: SuitePass, wanted: &[usize]) {
+        lock_ignoring_poison(&self.fixture_outcomes).clear();
         let mut is_wanted = vec![false; self.suite.tests.len()];
         wanted.iter().for_each(|test| is_wanted[*test] = true);
         let order = self.graph.with_prerequisites(wanted);
         // Later waves need time too.
-        let later = if pass == Pass::Searches {
-            self.waiting(&Vec::from_iter(0..is_wanted.len())).len() - wanted.len()
+        let later = if pass == SuitePass::Searches {
+            self.tests_awaiting_hunt(&Vec::from_iter(0..is_wanted.len())).len() - wanted.len()
         } else {
             0
         };
-        queue::run(&self.suite.tests, &self.graph, order, self.workers, &|turn| {
+        queue::run_in_parallel(&self.suite.tests, &self.graph, order, self.workers, &|turn| {
             let (test, settings) = (&self.suite.tests[turn.test], &self.suite.settings[turn.test]);
             let settings = settings.as_ref().filter(|_| is_wanted[turn.test]);
-            let mut examination = lock(&self.examinations[turn.test]);
-            self.progress.start(&test.name);
-            let failed_setup = self.failed_setup(turn.test);
+            let mut examination = lock_ignoring_poison(&self.examinations[turn.test]);
+            self.progress.on_test_started(&test.name);
+            let failed_setup = self.failed_setup_test_name(turn.test);
             match (settings, &failed_setup) {
                 (Some(settings), None) => {
-                    let job = Job {
+                    let job = TestJob {
                         pass,
                         number: turn.test,
-                        has_price: settings.budget.is_none(),
+                        uses_default_budget: settings.budget.is_none(),
                     };
-                    let options = self.options(turn, later, settings);
-                    self.examine(job, test, &options, settings.skip, &mut examination);
-                    if job.has_price && pass != Pass::Searches {
+                    let options = self.hunt_options_for_test(turn, later, settings);
+                    self.process_test(job, test, &options, settings.skip, &mut examination);
+                    if job.uses_default_budget && pass != SuitePass::Searches {
                         self.progress
-                            .add_first_run(examination.first_cost, examination.result.threaded);
+                            .record_first_run_cost(examination.first_cost, examination.result.threaded);
                     }
                 }
-                (Some(_), Some(name)) if pass != Pass::Searches && !self.is_over() => {
-                    examination.leave_out(Reason::SetupFailed(name.clone()));
+                (Some(_), Some(name)) if pass != SuitePass::Searches && !self.must_stop_suite() => {
+                    examination.mark_not_searched(TestStatusReason::SetupFailed(name.clone()));
                 }
                 _ => {}
             }
-            if test.relations.has_effect() {
-                self.apply(turn.test, failed_setup.is_some(), &mut examination);
+            if test.relations.is_needed_for_side_effects() {
+                self.run_as_fixture(turn.test, failed_setup.is_some(), &mut examination);
             }
-            let is_final = settings.is_some() && (pass != Pass::FirstRuns || examination.first.is_none());
+            let is_final = settings.is_some() && (pass != SuitePass::FirstRuns || examination.first_run.is_none());
             if is_final {
-                examination.first = None;
-                self.recorder.record(&examination);
+                examination.first_run = None;
+                self.recorder.record_test(&examination);
                 if let Some(hunt) = &examination.hunt {
                     let mut how = self.session.options.remembered();
                     let had_price = settings.is_some_and(|own| own.budget.is_none());
-                    how.test = Some(test.remembered(&examination.result, had_price));
+                    how.test = Some(test.description_for_store(&examination.result, had_price));
                     // The recorder reports a store that cannot be written.
-                    let _ = self.recorder.store().remember(&hunt.report, &hunt.handed_on, how);
+                    let _ = self
+                        .recorder
+                        .lock_store()
+                        .save_finding_options(&hunt.report, &hunt.handed_on, how);
                 }
             }
             let spent = if settings.is_some_and(|own| own.budget.is_none()) {
@@ -261,26 +280,26 @@ impl<'a> Runner<'a> {
             } else {
                 0
             };
-            self.progress.end(
+            self.progress.on_test_ended(
                 &test.name,
                 is_final.then_some((&examination.result.findings[..], spent)),
             );
-            if is_final && examination.result.reason != Some(Reason::NotStarted) {
-                self.progress.suspend(|| (self.observer)(&examination.result));
+            if is_final && examination.result.reason != Some(TestStatusReason::NotStarted) {
+                self.progress.with_bar_hidden(|| (self.observer)(&examination.result));
             }
         });
     }
 
-    fn budget(&self) -> &Budget {
+    fn session_budget(&self) -> &Budget {
         &self.session.budget
     }
 
-    fn is_over(&self) -> bool {
-        self.budget().is_over() || self.session.collector.has_enough()
+    fn must_stop_suite(&self) -> bool {
+        self.session_budget().is_over() || self.session.collector.has_reached_fail_fast()
     }
 
-    fn failed_setup(&self, test: usize) -> Option<String> {
-        let applied = lock(&self.applied);
+    fn failed_setup_test_name(&self, test: usize) -> Option<String> {
+        let applied = lock_ignoring_poison(&self.fixture_outcomes);
         let failed = self.graph.setups[test]
             .iter()
             .find(|setup| applied.get(setup) == Some(&false));
@@ -289,7 +308,7 @@ impl<'a> Runner<'a> {
 
     /// Runs a test natively for its side effects, such as setting up a fixture. A fixture that was set up is cleaned up even after an
     /// interrupt.
-    fn apply(&self, number: usize, lacks_fixture: bool, examination: &mut Examination) {
+    fn run_as_fixture(&self, number: usize, lacks_fixture: bool, examination: &mut TestState) {
         let (tests, test) = (&self.suite.tests, &self.suite.tests[number]);
         let cleans_up = |setup: &usize| {
             let fixtures = &tests[*setup].relations.sets_up;
@@ -297,38 +316,47 @@ impl<'a> Runner<'a> {
                 .iter()
                 .any(|fixture| test.relations.cleans_up.contains(fixture))
         };
-        let must_run = lock(&self.applied).keys().any(cleans_up);
-        let must_stop = || !must_run && self.is_over();
-        if test.obstacle == Some(Reason::Disabled) || must_stop() {
+        let must_run = lock_ignoring_poison(&self.fixture_outcomes).keys().any(cleans_up);
+        let must_stop = || !must_run && self.must_stop_suite();
+        if test.obstacle == Some(TestStatusReason::Disabled) || must_stop() {
             return;
         }
-        let outcome = (!lacks_fixture).then(|| fixtures::apply(test, &must_stop));
-        lock(&self.applied).insert(number, outcome == Some(Ok(())));
+        let outcome = (!lacks_fixture).then(|| fixtures::run_fixture_natively(test, &must_stop));
+        lock_ignoring_poison(&self.fixture_outcomes).insert(number, outcome == Some(Ok(())));
         if let Some(Err((reason, output))) = outcome.filter(|_| !must_stop()) {
-            examination.fail(reason, output);
+            examination.mark_failed(reason, output);
         }
     }
 
-    fn examine(&self, job: Job, test: &Test, options: &Options, is_skipped: bool, examination: &mut Examination) {
+    fn process_test(
+        &self,
+        job: TestJob,
+        test: &SuiteTest,
+        options: &Options,
+        is_skipped: bool,
+        examination: &mut TestState,
+    ) {
         let obstacle = match &test.obstacle {
-            _ if is_skipped => Some(Reason::Configured),
-            Some(Reason::NotInstrumented(_)) if test.relations.is_fixture() => Some(Reason::Fixture),
+            _ if is_skipped => Some(TestStatusReason::Configured),
+            Some(TestStatusReason::NotInstrumented(_)) if test.relations.is_fixture() => {
+                Some(TestStatusReason::Fixture)
+            }
             obstacle => obstacle.clone(),
         };
         if let Some(reason) = obstacle {
-            return examination.leave_out(reason);
+            return examination.mark_not_searched(reason);
         }
         match &test.recorded {
-            None => self.hunt(job, test, options, examination),
-            Some(Recorded::Repeatable(_)) if self.is_over() => {}
-            Some(Recorded::Repeatable(snapshot)) => match snapshot.restore(&test.program) {
+            None => self.run_and_hunt_test(job, test, options, examination),
+            Some(RecordedTestRun::Repeatable(_)) if self.must_stop_suite() => {}
+            Some(RecordedTestRun::Repeatable(snapshot)) => match snapshot.program_with_restored_input(&test.program) {
                 Ok(program) => {
                     let limit = options.limit.or(snapshot.status.is_none().then_some(MIN_LIMIT));
-                    let restored = Test {
+                    let restored = SuiteTest {
                         program,
                         ..test.clone()
                     };
-                    self.hunt(
+                    self.run_and_hunt_test(
                         job,
                         &restored,
                         &Options {
@@ -338,53 +366,66 @@ impl<'a> Runner<'a> {
                         examination,
                     );
                     // Its cases may depend on each other, so only a whole program is known to have passed.
-                    let has_passed =
-                        test.framework.is_none() && (snapshot.status == Some(0) || test.expected.pass_status.is_some());
+                    let has_passed = test.framework.is_none()
+                        && (snapshot.status == Some(0) || test.pass_rules.pass_status.is_some());
                     if has_passed && examination.result.status == TestStatus::FailedByItself {
-                        examination.leave_out(Reason::NotRepeatable(Unrepeatable::Fails));
+                        examination.mark_not_searched(TestStatusReason::NotRepeatable(UnrepeatableReason::Fails));
                     }
                 }
-                Err(error) => examination.leave_out(Reason::Text(format!("its input cannot be restored: {error}"))),
+                Err(error) => examination
+                    .mark_not_searched(TestStatusReason::Text(format!("its input cannot be restored: {error}"))),
             },
-            Some(Recorded::Observed(_, files)) => {
-                if let Err(error) = examination.observe(test, files, options, &self.recorder.store()) {
-                    examination.give_up(&error, None);
+            Some(RecordedTestRun::Observed(_, files)) => {
+                if let Err(error) =
+                    examination.conclude_from_observed_runs(test, files, options, &self.recorder.lock_store())
+                {
+                    examination.mark_hunt_error(&error, None);
                 }
             }
-            Some(Recorded::SingleThreaded) => {
-                examination.conclude(ONE_SCHEDULE, Vec::new());
+            Some(RecordedTestRun::SingleThreaded) => {
+                examination.set_final_status(SINGLE_THREADED_RUN_RECORD, Vec::new());
                 examination.result.runs = 1;
             }
-            Some(Recorded::ScriptFailed(reason, output)) => examination.fail(reason.clone(), first_run::tail(output)),
-            Some(Recorded::CommandFailed(reason)) => examination.fail(reason.clone(), String::new()),
+            Some(RecordedTestRun::ScriptFailed(reason, output)) => {
+                examination.mark_failed(reason.clone(), first_run::output_tail(output))
+            }
+            Some(RecordedTestRun::CommandFailed(reason)) => examination.mark_failed(reason.clone(), String::new()),
         }
     }
 
-    fn hunt(&self, job: Job, test: &Test, options: &Options, examination: &mut Examination) {
-        if self.is_over() {
+    fn run_and_hunt_test(&self, job: TestJob, test: &SuiteTest, options: &Options, examination: &mut TestState) {
+        if self.must_stop_suite() {
             return;
         }
-        let common = Common {
+        let common = SuiteResources {
             host: &self.host,
             footprints: &self.session.footprints,
             collector: &self.session.collector,
-            time_left: self.budget().share(1).map(|left| left - reserve(left)),
+            time_left: self
+                .session_budget()
+                .share(1)
+                .map(|left| left - time_reserved_for_confirmation(left)),
         };
-        if job.pass != Pass::Searches {
-            examination.begin(test, options, common, self.continuation(test, options, job.has_price));
+        if job.pass != SuitePass::Searches {
+            examination.begin_with_first_run(
+                test,
+                options,
+                common,
+                self.load_cache_entry(test, options, job.uses_default_budget),
+            );
             if options.measures_concurrency && !examination.modules.is_empty() {
-                examination.concurrency = self.concurrency(test, options, &examination.modules);
+                examination.concurrency = self.measure_concurrency(test, options, &examination.modules);
             }
         }
-        let Some(first) = &examination.first else { return };
+        let Some(first) = &examination.first_run else { return };
         // Such a hunt only describes the first run, so it need not wait.
-        let is_described = options.effort == Effort::Quick || first.is_reused();
-        let needs_no_run = is_described && !first.is_suspicious() && !first.is_generated;
-        if job.pass == Pass::FirstRuns && !needs_no_run {
+        let is_described = options.effort == Effort::Quick || first.can_reuse_cached_result();
+        let needs_no_run = is_described && !first.needs_further_runs() && !first.is_generated;
+        if job.pass == SuitePass::FirstRuns && !needs_no_run {
             return;
         }
         let earlier = Earlier {
-            sites: self.sites(test, &first.modules),
+            sites: self.shared_site_index(test, &first.modules),
             ..Earlier::default()
         };
         let options = Options {
@@ -394,41 +435,50 @@ impl<'a> Runner<'a> {
         let suite = InSuite {
             host: self.host.clone(),
             first: None,
-            is_reused: first.is_reused(),
-            deadline: self.budget().deadline(),
-            share: (job.has_price && !first.is_reused() && !first.is_generated).then(|| {
-                let granted = first.earlier_share().or(self.shares.get(&job.number).copied());
-                granted.unwrap_or_else(|| first.for_price().own_share() + self.related_part)
+            is_reused: first.can_reuse_cached_result(),
+            deadline: self.session_budget().deadline(),
+            share: (job.uses_default_budget && !first.can_reuse_cached_result() && !first.is_generated).then(|| {
+                let granted = first.earlier_search_budget().or(self.shares.get(&job.number).copied());
+                granted.unwrap_or_else(|| first.stats_for_default_budget().reserved_budget() + self.related_test_budget)
             }),
             codes: &self.codes,
             earlier_functions: (first.continuation.iter())
                 .flat_map(|known| known.earlier_functions.iter().copied())
                 .collect(),
-            known: self.known.clone(),
+            explained_findings: self.earlier_findings.clone(),
         };
         let input = options.input_with_outputs(&test.program);
-        examination.hunt(test, &options, common, suite);
+        examination.run_hunt(test, &options, common, suite);
         if let Some(hunt) = &mut examination.hunt {
             if let Ok(input) = &input {
-                let unstored = lock(&self.unstored).take_in(hunt, Some(&self.recorder.store()), input);
+                let unstored = lock_ignoring_poison(&self.unstored).record_missing_findings(
+                    hunt,
+                    Some(&self.recorder.lock_store()),
+                    input,
+                );
                 // These ids are not final yet.
                 examination.result.findings.retain(|id| !unstored.contains(id));
             }
             // A test that loads further libraries has an index of its own, which is large.
             hunt.handed_on.sites = Arc::default();
             if examination.result.status == TestStatus::Findings {
-                self.session.collector.known(&hunt.report.findings);
+                self.session.collector.check_fail_fast(&hunt.report.findings);
             }
         }
     }
 
     /// Measures a test's concurrency coverage in one further run, which is not charged to the suite's default budget.
-    fn concurrency(&self, test: &Test, options: &Options, modules: &[Module]) -> Option<Concurrency> {
+    fn measure_concurrency(
+        &self,
+        test: &SuiteTest,
+        options: &Options,
+        modules: &[Module],
+    ) -> Option<ConcurrencyCoverage> {
         let limit = options.limit.unwrap_or(crate::session::hunt::TEST_TIMEOUT);
         let stage = Stage::new(test.program.clone(), options.stage(limit)).ok()?;
-        stage.set_deadline(self.budget().deadline());
-        let sites = self.sites(test, modules);
-        Some(concurrency::measure(
+        stage.set_deadline(self.session_budget().deadline());
+        let sites = self.shared_site_index(test, modules);
+        Some(concurrency::measure_concurrency_coverage(
             &stage,
             &sites,
             Ending::after(0),
@@ -436,46 +486,51 @@ impl<'a> Runner<'a> {
         ))
     }
 
-    /// The test's entry in the cache. The quick effort searches nothing, so it leaves the cache alone.
-    fn continuation(&self, test: &Test, options: &Options, has_price: bool) -> Option<Continuation> {
+    /// The test's entry in the cache of earlier searches. None at the quick effort level, which searches nothing and leaves the cache
+    /// alone.
+    fn load_cache_entry(&self, test: &SuiteTest, options: &Options, has_price: bool) -> Option<SearchResumer> {
         let (own, _) = Some(options)
             .filter(|options| options.effort != Effort::Quick)?
             .with_suppressions_of(&test.program)
             .ok()?;
-        let settings = blake3::hash(format!("{:?}", (own.search_settings(), &test.expected)).as_bytes()).to_string();
+        let settings = blake3::hash(format!("{:?}", (own.search_settings(), &test.pass_rules)).as_bytes()).to_string();
         let (name, build) = (
             format!("{:?}", (&test.group, &test.name)),
-            self.recorder.build(&test.program.file),
+            self.recorder.executable_hash(&test.program.file),
         );
-        let mut continuation = Continuation::new(options.cache_of(&self.suite.store), name, settings, build);
+        let mut continuation = SearchResumer::new(options.cache_of(&self.suite.store), name, settings, build);
         continuation.selected = self.suite.settings.iter().flatten().count();
         if options.reuse {
-            continuation.load(&test.program, &self.session.footprints);
-            continuation.require(options.effort, has_price);
+            continuation.load_entry_if_valid(&test.program, &self.session.footprints);
+            continuation.drop_insufficient_cached_result(options.effort, has_price);
         }
         Some(continuation)
     }
 
     /// The index of the instrumented sites in a test's executable. Reading a large one takes seconds, so one worker reads it for all tests,
     /// and no test's budget is charged for that.
-    fn sites(&self, test: &Test, modules: &[Module]) -> Arc<SiteIndex> {
-        let cell = lock(&self.sites).entry(test.program.file.clone()).or_default().clone();
+    fn shared_site_index(&self, test: &SuiteTest, modules: &[Module]) -> Arc<SiteIndex> {
+        let cell = lock_ignoring_poison(&self.sites)
+            .entry(test.program.file.clone())
+            .or_default()
+            .clone();
         cell.get_or_init(|| SiteIndex::read(modules).into()).clone()
     }
 
-    /// Builds the options of one test's hunt. `later` is the number of tests in later waves, which also need part of the remaining time.
-    fn options(&self, turn: Turn, later: usize, settings: &Settings) -> Options {
+    /// Builds the options of one test's hunt. `later` is the number of tests in groups that are searched later, which also need part of the
+    /// remaining time.
+    fn hunt_options_for_test(&self, turn: StartingTest, later: usize, settings: &TestSettings) -> Options {
         let (tests, test) = (&self.suite.tests, &self.suite.tests[turn.test]);
         let shares = (turn.unfinished + later)
             .div_ceil(self.workers)
-            .min(LARGEST_PART as usize);
-        let share = self.budget().share(shares as u32);
-        let is_cleaned_up = |setup: &&Test| {
+            .min(MAX_BUDGET_SHARE_DIVISOR as usize);
+        let share = self.session_budget().share(shares as u32);
+        let is_cleaned_up = |setup: &&SuiteTest| {
             let mut cleanups = tests.iter().flat_map(|test| &test.relations.cleans_up);
-            setup.obstacle != Some(Reason::Disabled) && cleanups.any(|f| setup.relations.sets_up.contains(f))
+            setup.obstacle != Some(TestStatusReason::Disabled) && cleanups.any(|f| setup.relations.sets_up.contains(f))
         };
         let setups = self.graph.setups[turn.test].iter().map(|setup| &tests[*setup]);
-        let setups: Vec<&Test> = setups.filter(is_cleaned_up).collect();
+        let setups: Vec<&SuiteTest> = setups.filter(is_cleaned_up).collect();
         let runs_alone = test.serial || !test.locks.is_empty();
         Options {
             effort: settings.effort,
@@ -496,7 +551,7 @@ impl<'a> Runner<'a> {
             announce: false,
             store: Some(self.suite.store.clone()),
             store_is_locked: true,
-            replay_setup: fixtures::replay_setup(test, &setups),
+            replay_setup: fixtures::setup_command_for_replay(test, &setups),
             ..self.session.options.clone()
         }
     }

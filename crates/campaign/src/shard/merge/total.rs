@@ -1,12 +1,14 @@
 //! Adds up the reports of shards.
 
-use super::attempts::Attempt;
-use super::{Merged, note_missing};
+use super::attempts::ShardAttempt;
+use super::{MergedShards, mark_incomplete_if_missing};
 use crate::findings::merge;
 use crate::options::Hunt;
-use crate::session::test_suite::{name_tests, not_passed, tests_as_inputs, untested};
-use crate::shard::job::{Job, Work};
-use crate::shard::record::{self, Body};
+use crate::session::test_suite::{
+    convert_inputs_to_test_names, convert_test_names_to_inputs, no_test_executed_error, tests_not_passed_error,
+};
+use crate::shard::job::{ShardedJob, Work};
+use crate::shard::record::{self, ShardRecordBody};
 use crate::store::{Store, StoreError, StoredTest};
 use deadheat_report::document;
 use deadheat_report::notice::ShardNotice;
@@ -16,18 +18,18 @@ use deadheat_report::{Finding, Notice, Remaining, Report, Trouble};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The combined results of the shards that have been merged so far.
-pub(super) struct Total {
-    job: Job,
+pub(super) struct ShardTotals {
+    job: ShardedJob,
     program: document::Program,
     /// The shards whose tests and figures are counted.
-    counted: BTreeSet<u32>,
+    counted_shards: BTreeSet<u32>,
     /// The counted shards whose store is undamaged.
-    present: BTreeSet<u32>,
+    intact_shards: BTreeSet<u32>,
     failed: usize,
     interrupted: bool,
     /// The merged findings, by fingerprint.
     findings: BTreeMap<String, Finding>,
-    /// For each warning of a scan, whether no shard is confident of it, and its best position in a shard's report.
+    /// For each warning of a static scan, its sort key: whether no shard is confident of it, and its best position in a shard's report.
     ranks: HashMap<String, (bool, usize)>,
     /// The ids of proven findings whose runs were lost with a damaged store.
     without_run: Vec<String>,
@@ -43,14 +45,14 @@ pub(super) struct Total {
     conditional: BTreeSet<String>,
 }
 
-impl Total {
-    pub fn new(job: Job, notices: Vec<ShardNotice>, warnings: &[String]) -> Total {
+impl ShardTotals {
+    pub fn new(job: ShardedJob, notices: Vec<ShardNotice>, warnings: &[String]) -> ShardTotals {
         let warnings = warnings.iter().cloned().map(Notice::Text);
-        Total {
+        ShardTotals {
             job,
             program: document::Program::default(),
-            counted: BTreeSet::new(),
-            present: BTreeSet::new(),
+            counted_shards: BTreeSet::new(),
+            intact_shards: BTreeSet::new(),
             failed: 0,
             interrupted: false,
             findings: BTreeMap::new(),
@@ -67,8 +69,8 @@ impl Total {
     }
 
     /// Adds the results of one run of a shard. `store` assigns ids to the findings of hunts. Returns whether the record could be read.
-    pub fn add(&mut self, attempt: &Attempt, store: Option<&Store>) -> Result<bool, StoreError> {
-        let mut body = match record::body(&attempt.file) {
+    pub fn add_attempt(&mut self, attempt: &ShardAttempt, store: Option<&Store>) -> Result<bool, StoreError> {
+        let mut body = match record::read_body(&attempt.file) {
             Ok(body) => body,
             Err(error) => {
                 let (path, why) = (attempt.file.display().to_string(), error.to_string());
@@ -76,8 +78,8 @@ impl Total {
                 return Ok(false);
             }
         };
-        if self.job.is_launched() {
-            self.number_equal_names(attempt.header.shard.index, &mut body);
+        if self.job.is_externally_launched() {
+            self.disambiguate_test_names(attempt.header.shard.index, &mut body);
         }
         let findings = std::mem::take(&mut body.report.to_mut().findings);
         for (rank, mut finding) in findings.into_iter().enumerate() {
@@ -93,7 +95,7 @@ impl Total {
                 }
                 continue;
             }
-            tests_as_inputs(&mut finding);
+            convert_test_names_to_inputs(&mut finding);
             let mut displaced = None;
             if let Some(store) = store {
                 store.identify(&mut finding)?;
@@ -107,17 +109,17 @@ impl Total {
                 }
             }
             for finding in [finding].into_iter().chain(displaced) {
-                merge::add(&mut self.findings, finding);
+                merge::insert_or_merge(&mut self.findings, finding);
             }
         }
-        if self.counted.insert(attempt.header.shard.index) {
-            self.count(attempt, body);
+        if self.counted_shards.insert(attempt.header.shard.index) {
+            self.add_tests_and_stats(attempt, body);
         }
         Ok(true)
     }
 
     /// Makes test names unique: separately launched tests may have the same name, and the second then becomes `NAME #2`.
-    fn number_equal_names(&mut self, launch: u32, body: &mut Body<'_>) {
+    fn disambiguate_test_names(&mut self, launch: u32, body: &mut ShardRecordBody<'_>) {
         let report = body.report.to_mut();
         let stored = body.tests.iter_mut().map(|test| &mut test.result);
         let of_tests = report.tests.iter_mut().chain(stored).map(|test| &mut test.name);
@@ -134,16 +136,16 @@ impl Total {
     }
 
     /// Adds the tests, statistics and notices of a shard's best attempt to the totals.
-    fn count(&mut self, attempt: &Attempt, body: Body<'_>) {
+    fn add_tests_and_stats(&mut self, attempt: &ShardAttempt, body: ShardRecordBody<'_>) {
         let (header, report) = (&attempt.header, body.report.into_owned());
         let index = header.shard.index;
-        self.present.extend(attempt.is_sound.then_some(index));
+        self.intact_shards.extend(attempt.is_store_intact.then_some(index));
         self.interrupted |= header.interrupted;
         if let Some(error) = header.error.clone() {
             self.failed += 1;
             self.own_notices.push(ShardNotice::Failed { index, error }.into());
         }
-        if self.counted.len() == 1 {
+        if self.counted_shards.len() == 1 {
             self.program = report.program;
         }
         // The shard may have been unable to store some of its results.
@@ -151,7 +153,7 @@ impl Total {
         let unstored = report.tests.iter().filter(|test| !stored.contains(&test.name));
         self.stored_tests
             .extend(unstored.map(|test| StoredTest::without_result(test, 0)));
-        let launched = if self.job.is_launched() { index } else { 0 };
+        let launched = if self.job.is_externally_launched() { index } else { 0 };
         self.tests.extend(
             body.positions
                 .into_iter()
@@ -167,7 +169,7 @@ impl Total {
             (sum.known, sum.hunted) = (sum.known + inputs.known, sum.hunted + inputs.hunted);
         }
         if self.job.work == Work::Seeds {
-            keep_largest_prediction(&mut self.stats, &mut stats);
+            keep_larger_candidate_count(&mut self.stats, &mut stats);
         }
         self.stats.take_in(stats);
         self.conditional.extend(body.conditional.iter().map(Notice::to_string));
@@ -179,7 +181,7 @@ impl Total {
     }
 
     /// Returns the result of the merge, and the test results to write to the merged store.
-    pub fn finish(mut self) -> (Merged, Vec<StoredTest>) {
+    pub fn into_merge_result(mut self) -> (MergedShards, Vec<StoredTest>) {
         let work = self.job.work;
         let notices = self.all_notices();
         self.stats.concurrency = crate::store::concurrency_of(&self.stored_tests);
@@ -205,24 +207,24 @@ impl Total {
             }
             report.stats.candidates = u32::try_from(report.findings.len()).unwrap_or(u32::MAX);
         } else {
-            report.findings = merge::each_once(self.findings);
+            report.findings = merge::deduplicated_findings(self.findings);
             if work == Work::Tests {
-                report.findings.iter_mut().for_each(name_tests);
+                report.findings.iter_mut().for_each(convert_inputs_to_test_names);
             }
             report.sort();
-            report.link_tests();
+            report.assign_findings_to_tests();
         }
-        let lacking = note_missing(self.job.count, &self.present, &mut report) + self.failed;
+        let lacking = mark_incomplete_if_missing(self.job.count, &self.intact_shards, &mut report) + self.failed;
         let trouble = match lacking {
             0 if work == Work::Tests && !self.interrupted => {
-                let untested = untested(&report.tests).filter(|_| report.findings.is_empty());
-                untested.or(not_passed(&report.tests))
+                let untested = no_test_executed_error(&report.tests).filter(|_| report.findings.is_empty());
+                untested.or(tests_not_passed_error(&report.tests))
             }
             0 => None,
             _ => Some(Trouble::ShardsWithoutResult(lacking)),
         };
         if trouble.is_some() && report.stats.remaining.is_empty() {
-            report.stats.leave(Remaining::Error);
+            report.stats.mark_incomplete(Remaining::Error);
         }
         let positions: HashMap<&str, usize> = report.tests.iter().map(|test| &*test.name).zip(0..).collect();
         self.stored_tests.sort_by_key(|test| positions.get(&*test.result.name));
@@ -231,7 +233,7 @@ impl Total {
             trouble,
             ..Hunt::of(report)
         };
-        (Merged { work, hunt }, self.stored_tests)
+        (MergedShards { work, hunt }, self.stored_tests)
     }
 
     /// The merge's own notices, followed by each distinct notice of the shards. One that concerns only some shards' files or inputs names
@@ -248,7 +250,7 @@ impl Total {
             let is_of_all = shards.len() >= count as usize;
             match work {
                 _ if !is_of_all && self.conditional.contains(&text) => {}
-                Work::Files | Work::Inputs if !is_of_all => notices.push(notice.of_shards(shards)),
+                Work::Files | Work::Inputs if !is_of_all => notices.push(notice.with_shard_prefix(shards)),
                 _ => notices.push(notice),
             }
         }
@@ -257,7 +259,7 @@ impl Total {
 }
 
 /// Shards of one hunt predict mostly the same candidates, so only those of the shard with the most are counted.
-fn keep_largest_prediction(sum: &mut Stats, shard: &mut Stats) {
+fn keep_larger_candidate_count(sum: &mut Stats, shard: &mut Stats) {
     let smaller = if sum.candidates < shard.candidates { sum } else { shard };
     (smaller.candidates, smaller.causes, smaller.settled) = (0, 0, 0);
 }

@@ -3,14 +3,14 @@
 //! Boost's listing ignores `--run_test`, so the filters are applied here, by the rules of `deduce_run_status` in Boost's `framework.ipp`. A
 //! case runs in one process with the cases that it depends on, which Boost adds by itself.
 
-use super::framework::{Case, Cases, Executed};
+use super::framework::{CaseListing, FrameworkTestCase, TestCaseExecutionStatus};
 use super::wildcard;
 use crate::suite::native;
 use deadheat_confirm::Program;
 use std::collections::{BTreeSet, HashMap};
 
 /// The arguments with which a Boost.Test executable only prints information and runs no test.
-pub(super) const QUERIES: &[&str] = &[
+pub(super) const INFO_ONLY_ARGUMENTS: &[&str] = &[
     "--list_content",
     "--list_content=HRF",
     "--list_content=DOT",
@@ -20,16 +20,16 @@ pub(super) const QUERIES: &[&str] = &[
 ];
 /// Options added to each case's command, each with the prefixes that show that the command already sets it. Boost's default report does not
 /// say whether a precondition has skipped the case.
-const DEFAULTS: [(&str, &[&str]); 2] = [
+const DEFAULT_REPORT_OPTIONS: [(&str, &[&str]); 2] = [
     ("--report_level=short", &["-r", "--report_l"]),
     ("--color_output=no", &["-x", "--co", "--no_co"]),
 ];
 /// The characters that have a meaning in a Boost.Test filter. Recent versions of Boost replace them in names.
-const SPECIAL: [char; 7] = [':', '*', '@', '+', '!', '/', ','];
+const FILTER_SPECIAL_CHARS: [char; 7] = [':', '*', '@', '+', '!', '/', ','];
 
 /// A Boost.Test command line, split into filters, other options and the test module's own arguments.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Command<'a> {
+struct BoostCommandLine<'a> {
     filters: Vec<&'a str>,
     /// The Boost.Test options other than the filters.
     options: Vec<&'a str>,
@@ -37,13 +37,13 @@ struct Command<'a> {
     custom: &'a [&'a str],
 }
 
-impl<'a> Command<'a> {
-    fn of(program: &'a Program, arguments: &'a [&'a str]) -> Command<'a> {
+impl<'a> BoostCommandLine<'a> {
+    fn from_arguments(program: &'a Program, arguments: &'a [&'a str]) -> BoostCommandLine<'a> {
         let end = arguments.iter().position(|word| *word == "--");
         let (own, custom) = arguments.split_at(end.unwrap_or(arguments.len()));
-        let mut command = Command {
+        let mut command = BoostCommandLine {
             custom,
-            ..Command::default()
+            ..BoostCommandLine::default()
         };
         let mut words = own.iter().copied();
         while let Some(word) = words.next() {
@@ -57,19 +57,19 @@ impl<'a> Command<'a> {
             }
         }
         if command.filters.is_empty() {
-            command.filters.extend(variable(program, "BOOST_TEST_RUN_FILTERS"));
+            command.filters.extend(env_variable(program, "BOOST_TEST_RUN_FILTERS"));
         }
         command
     }
 }
 
-fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
+fn env_variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
     program.environment.iter().find(|(known, _)| known == name)?.1.to_str()
 }
 
-/// A test case or a suite.
+/// A node of a Boost.Test executable's test tree: a test case or a test suite.
 #[derive(Debug, Default)]
-struct Unit {
+struct BoostTestUnit {
     /// The names from the outermost suite down to this unit; empty for the master suite.
     path: Vec<String>,
     labels: Vec<String>,
@@ -82,24 +82,24 @@ struct Unit {
 }
 
 /// The test cases and suites of a Boost.Test executable, in pre-order: each suite comes directly before its descendants.
-struct Tree(Vec<Unit>);
+struct BoostTestTree(Vec<BoostTestUnit>);
 
-impl Tree {
-    fn list(program: &Program, command: &Command<'_>) -> Option<Tree> {
+impl BoostTestTree {
+    fn list_from_program(program: &Program, command: &BoostCommandLine<'_>) -> Option<BoostTestTree> {
         let bare = Program {
             args: Vec::new(),
             ..program.clone()
         };
         let arguments = [&["--list_content=DOT", "--report_sink=stdout"], command.custom].concat();
         match native::list(&bare, &arguments)? {
-            (0, listing) => Tree::parse(&listing),
+            (0, listing) => BoostTestTree::parse_dot_listing(&listing),
             _ => None,
         }
     }
 
     /// Parses Boost's test listing in Graphviz format, which is the only format with labels and dependencies.
-    fn parse(listing: &str) -> Option<Tree> {
-        let (mut units, mut open) = (Vec::<Unit>::new(), Vec::<usize>::new());
+    fn parse_dot_listing(listing: &str) -> Option<BoostTestTree> {
+        let (mut units, mut open) = (Vec::<BoostTestUnit>::new(), Vec::<usize>::new());
         let (mut indices, mut dependencies) = (HashMap::new(), Vec::new());
         for line in listing.split_once("digraph G {")?.1.lines() {
             if line == "{" {
@@ -115,76 +115,87 @@ impl Tree {
                 let (name, parent) = (label.split('|').next()?, open.last().copied());
                 let labels = label.split_once("|labels:").map_or("", |(_, labels)| labels);
                 indices.insert(id, units.len());
-                units.push(Unit {
+                units.push(BoostTestUnit {
                     path: parent.map_or(Vec::new(), |suite| [&units[suite].path[..], &[name.into()]].concat()),
                     labels: labels.split(" @").skip(1).map(String::from).collect(),
                     is_enabled_by_default: style.ends_with("color=green"),
                     parent,
                     end: units.len() + 1,
-                    ..Unit::default()
+                    ..BoostTestUnit::default()
                 });
             }
         }
         for (unit, dependency) in dependencies {
             units[*indices.get(unit)?].dependencies.push(*indices.get(dependency)?);
         }
-        (open.is_empty() && !units.is_empty()).then_some(Tree(units))
+        (open.is_empty() && !units.is_empty()).then_some(BoostTestTree(units))
     }
 
-    fn cases_in(&self, unit: usize) -> impl Iterator<Item = usize> {
+    fn cases_under_unit(&self, unit: usize) -> impl Iterator<Item = usize> {
         (unit..self.0[unit].end).filter(|index| !self.0[*index].is_suite)
     }
 
-    /// The units that a case or one of its suites depends on.
-    fn dependencies(&self, case: usize) -> impl Iterator<Item = usize> {
+    /// The indices of the test cases and suites that `case`, or a suite that contains it, depends on.
+    fn dependencies_of_case(&self, case: usize) -> impl Iterator<Item = usize> {
         let with_suites = std::iter::successors(Some(case), |unit| self.0[*unit].parent);
         with_suites.flat_map(|unit| self.0[unit].dependencies.iter().copied())
     }
 
     /// The cases that one filter names, by a label or by a path.
-    fn matching(&self, filter: &str) -> Vec<usize> {
+    fn cases_matching_filter(&self, filter: &str) -> Vec<usize> {
         let levels: Vec<&str> = filter.split('/').filter(|level| !level.is_empty()).collect();
         let has_name = |(level, name): (&&str, &String)| level.split(',').any(|one| wildcard::matches(one, name));
-        let matches = |unit: &Unit| match filter.strip_prefix('@') {
+        let matches = |unit: &BoostTestUnit| match filter.strip_prefix('@') {
             Some(label) => unit.labels.iter().any(|own| own == label),
             None => unit.path.len() == levels.len() && levels.iter().zip(&unit.path).all(has_name),
         };
         let units = (0..self.0.len()).filter(|index| matches(&self.0[*index]));
-        units.flat_map(|unit| self.cases_in(unit)).collect()
+        units.flat_map(|unit| self.cases_under_unit(unit)).collect()
     }
 
     /// Enables these cases and all that they depend on.
-    fn enable(&self, enabled: &mut BTreeSet<usize>, mut cases: Vec<usize>) {
+    fn enable_with_dependencies(&self, enabled: &mut BTreeSet<usize>, mut cases: Vec<usize>) {
         while let Some(case) = cases.pop() {
             if enabled.insert(case) {
-                cases.extend(self.dependencies(case).flat_map(|unit| self.cases_in(unit)));
+                cases.extend(
+                    self.dependencies_of_case(case)
+                        .flat_map(|unit| self.cases_under_unit(unit)),
+                );
             }
         }
     }
 
     /// Returns the cases that the filters ask for, and the subset of them that Boost runs.
-    fn select(&self, filters: &[&str]) -> (BTreeSet<usize>, BTreeSet<usize>) {
+    fn requested_and_running_cases(&self, filters: &[&str]) -> (BTreeSet<usize>, BTreeSet<usize>) {
         let filters = filters.iter().flat_map(|filter| filter.split(':'));
         let (disablers, enablers): (Vec<&str>, Vec<&str>) = filters
             .filter(|filter| !filter.is_empty())
             .partition(|filter| filter.starts_with('!'));
         let (mut asked, mut enabled) = (BTreeSet::new(), BTreeSet::new());
         if enablers.iter().all(|filter| filter.starts_with('+')) {
-            asked.extend(self.cases_in(0));
-            enabled.extend(self.cases_in(0).filter(|case| self.0[*case].is_enabled_by_default));
+            asked.extend(self.cases_under_unit(0));
+            enabled.extend(
+                self.cases_under_unit(0)
+                    .filter(|case| self.0[*case].is_enabled_by_default),
+            );
         }
         for filter in enablers {
-            self.enable(&mut enabled, self.matching(filter.trim_start_matches('+')));
+            self.enable_with_dependencies(&mut enabled, self.cases_matching_filter(filter.trim_start_matches('+')));
         }
         asked.extend(&enabled);
-        for case in disablers.iter().flat_map(|filter| self.matching(&filter[1..])) {
+        for case in disablers
+            .iter()
+            .flat_map(|filter| self.cases_matching_filter(&filter[1..]))
+        {
             asked.remove(&case);
             enabled.remove(&case);
         }
         // A case is skipped if it depends on a unit that does not run.
         loop {
-            let is_missing = |unit| !self.cases_in(unit).any(|case| enabled.contains(&case));
-            let skipped = enabled.iter().find(|case| self.dependencies(**case).any(is_missing));
+            let is_missing = |unit| !self.cases_under_unit(unit).any(|case| enabled.contains(&case));
+            let skipped = enabled
+                .iter()
+                .find(|case| self.dependencies_of_case(**case).any(is_missing));
             match skipped.copied() {
                 Some(case) => enabled.remove(&case),
                 None => return (asked, enabled),
@@ -192,77 +203,85 @@ impl Tree {
         }
     }
 
-    fn name(&self, unit: usize) -> String {
+    fn full_name(&self, unit: usize) -> String {
         self.0[unit].path.join("/")
     }
 
     /// Builds the filter that runs one case. It excludes cases outside `running`, which a dependency on their suite would otherwise enable.
-    fn filter(&self, case: usize, running: &BTreeSet<usize>) -> String {
+    fn filter_for_case(&self, case: usize, running: &BTreeSet<usize>) -> String {
         let mut needed = BTreeSet::new();
-        self.enable(&mut needed, vec![case]);
+        self.enable_with_dependencies(&mut needed, vec![case]);
         let unwanted = needed.difference(running).filter(|other| **other != case);
         // An enabler changes nothing for Boost, but records that the case was disabled already.
         let own = match self.0[case].is_enabled_by_default {
-            true => self.name(case),
-            false => format!("{0}:+{0}", self.name(case)),
+            true => self.full_name(case),
+            false => format!("{0}:+{0}", self.full_name(case)),
         };
-        unwanted.fold(own, |filter, other| format!("{filter}:!{}", self.name(*other)))
+        unwanted.fold(own, |filter, other| format!("{filter}:!{}", self.full_name(*other)))
     }
 }
 
-pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
-    let command = Command::of(program, arguments);
-    let can_be_named = |unit: &Unit| unit.path.iter().all(|name| !name.contains(SPECIAL));
-    let Some(tree) = Tree::list(program, &command).filter(|tree| tree.0.iter().all(can_be_named)) else {
-        return Cases::Unknown;
+pub(super) fn list_test_cases(program: &Program, arguments: &[&str]) -> CaseListing {
+    let command = BoostCommandLine::from_arguments(program, arguments);
+    let can_be_named = |unit: &BoostTestUnit| unit.path.iter().all(|name| !name.contains(FILTER_SPECIAL_CHARS));
+    let Some(tree) = BoostTestTree::list_from_program(program, &command).filter(|tree| tree.0.iter().all(can_be_named))
+    else {
+        return CaseListing::Unknown;
     };
-    let (asked, running) = tree.select(&command.filters);
+    let (asked, running) = tree.requested_and_running_cases(&command.filters);
     // Boost rejects an option that is given twice.
     let is_given = |spelling: &&str| command.options.iter().any(|word| word.starts_with(spelling));
-    let defaults = DEFAULTS.iter().filter(|(_, spellings)| !spellings.iter().any(is_given));
+    let defaults = DEFAULT_REPORT_OPTIONS
+        .iter()
+        .filter(|(_, spellings)| !spellings.iter().any(is_given));
     let defaults: Vec<&str> = defaults.map(|(option, _)| *option).collect();
-    Cases::listed(asked.into_iter().map(|case| {
-        let filter = format!("--run_test={}", tree.filter(case, &running));
+    CaseListing::from_listed_cases(asked.into_iter().map(|case| {
+        let filter = format!("--run_test={}", tree.filter_for_case(case, &running));
         let own = [&[&*filter], &defaults[..], command.custom].concat();
-        Case {
+        FrameworkTestCase {
             is_disabled: !running.contains(&case),
-            ..Case::with_arguments(&tree.name(case), &command.options, &own)
+            ..FrameworkTestCase::with_arguments(&tree.full_name(case), &command.options, &own)
         }
     }))
 }
 
 /// The number of test cases that a command would run.
-pub(super) fn selected(program: &Program, arguments: &[&str]) -> Option<usize> {
-    let command = Command::of(program, arguments);
-    Some(Tree::list(program, &command)?.select(&command.filters).1.len())
+pub(super) fn count_selected_cases(program: &Program, arguments: &[&str]) -> Option<usize> {
+    let command = BoostCommandLine::from_arguments(program, arguments);
+    Some(
+        BoostTestTree::list_from_program(program, &command)?
+            .requested_and_running_cases(&command.filters)
+            .1
+            .len(),
+    )
 }
 
 /// Whether the command names one disabled case, without a `+` filter that enables it. Boost runs such a case all the same.
 pub(super) fn forces_disabled_case(program: &Program, arguments: &[&str]) -> bool {
-    let command = Command::of(program, arguments);
+    let command = BoostCommandLine::from_arguments(program, arguments);
     let [filter] = command.filters[..] else { return false };
-    let is_disabled = |tree: Tree| {
-        let is_named = |case: &usize| filter.split(':').next() == Some(&tree.name(*case));
-        tree.cases_in(0)
+    let is_disabled = |tree: BoostTestTree| {
+        let is_named = |case: &usize| filter.split(':').next() == Some(&tree.full_name(*case));
+        tree.cases_under_unit(0)
             .filter(is_named)
             .any(|case| !tree.0[case].is_enabled_by_default)
     };
-    !filter.contains(":+") && Tree::list(program, &command).is_some_and(is_disabled)
+    !filter.contains(":+") && BoostTestTree::list_from_program(program, &command).is_some_and(is_disabled)
 }
 
 /// Determines whether a Boost.Test run executed any case, from a setup error or report lines such as `1 test case out of 3 passed`.
-pub(super) fn executed(output: &str) -> Option<Executed> {
+pub(super) fn execution_from_output(output: &str) -> Option<TestCaseExecutionStatus> {
     let errors = ["no test cases matching filter", "test tree is empty"];
     if (errors.iter()).any(|error| output.contains(&format!("Test setup error: {error}"))) {
-        return Some(Executed::Nothing);
+        return Some(TestCaseExecutionStatus::Nothing);
     }
     let is_count = |line: &&str| line.contains(" test case out of ") || line.contains(" test cases out of ");
     let counts: Vec<&str> = output.lines().filter(is_count).collect();
     let are_skipped = counts.iter().all(|line| line.ends_with(" skipped"));
     (!counts.is_empty()).then_some(if are_skipped {
-        Executed::Skipped
+        TestCaseExecutionStatus::Skipped
     } else {
-        Executed::Cases
+        TestCaseExecutionStatus::Cases
     })
 }
 
@@ -290,7 +309,7 @@ tu65539 -> tu65537[color=red,style=dotted,constraint=false];
 
     #[test]
     fn filters_select_what_boost_runs() {
-        let tree = Tree::parse(LISTING).unwrap();
+        let tree = BoostTestTree::parse_dot_listing(LISTING).unwrap();
         for (filters, expected) in [
             (&[][..], "s/on after"),
             (&["@io"], "s/on s/off"),
@@ -300,21 +319,28 @@ tu65539 -> tu65537[color=red,style=dotted,constraint=false];
             (&["!s"], ""),
             (&["on"], ""),
         ] {
-            let running = tree.select(filters).1.into_iter().map(|case| tree.name(case));
+            let running = tree
+                .requested_and_running_cases(filters)
+                .1
+                .into_iter()
+                .map(|case| tree.full_name(case));
             assert_eq!(Vec::from_iter(running).join(" "), expected, "{filters:?}");
         }
-        assert_eq!(tree.filter(4, &tree.select(&[]).1), "after:!s/off");
+        assert_eq!(
+            tree.filter_for_case(4, &tree.requested_and_running_cases(&[]).1),
+            "after:!s/off"
+        );
     }
 
     #[test]
     fn each_spelling_of_a_filter_is_found() {
         let program = Program::find("false".as_ref(), Vec::new()).unwrap();
         let words = ["-t", "a", "--run=b", "--random=1", "--run_test", "c", "--", "-t"];
-        let expected = Command {
+        let expected = BoostCommandLine {
             filters: vec!["a", "b", "c"],
             options: vec!["--random=1"],
             custom: &["--", "-t"],
         };
-        assert_eq!(Command::of(&program, &words), expected);
+        assert_eq!(BoostCommandLine::from_arguments(&program, &words), expected);
     }
 }

@@ -1,56 +1,56 @@
 //! The test cases of a Catch2 executable, version 2 or 3.
 
-use super::framework::{Case, Cases, Executed, number_after};
+use super::framework::{CaseListing, FrameworkTestCase, TestCaseExecutionStatus, max_number_after_label};
 use crate::suite::native;
 use deadheat_confirm::Program;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Version {
+pub(super) enum Catch2Version {
     Two,
     Three,
 }
 
-/// The Catch2 options without a value that can be passed on to each test case. `VALUED` lists those with a value.
-const FLAGS: &str = "-s --success -b --break -e --nothrow -i --invisibles -a --abort --skip-benchmarks \
+/// The Catch2 options without a value that can be passed on to each test case. `OPTIONS_WITH_VALUE` lists those with a value.
+const OPTIONS_WITHOUT_VALUE: &str = "-s --success -b --break -e --nothrow -i --invisibles -a --abort --skip-benchmarks \
                      --benchmark-no-analysis --allow-running-no-tests";
-const VALUED: &str = "-o --out -r --reporter -n --name -x --abortx -w --warn -d --durations -D --min-duration -v \
+const OPTIONS_WITH_VALUE: &str = "-o --out -r --reporter -n --name -x --abortx -w --warn -d --durations -D --min-duration -v \
                       --verbosity --order --rng-seed --use-colour --colour-mode --benchmark-samples \
                       --benchmark-resamples --benchmark-warmup-time";
 
 /// The arguments with which a Catch2 executable only prints information and runs no test.
-pub(super) const QUERIES: &[&str] = &[
+pub(super) const INFO_ONLY_ARGUMENTS: &[&str] = &[
     "--list-tests",
     "--list-tags",
     "--list-test-names-only",
     "--list-reporters",
 ];
 
-pub(super) fn cases(program: &Program, arguments: &[&str], version: Version) -> Cases {
-    let Some((options, specs)) = split(arguments) else {
-        return Cases::Unknown;
+pub(super) fn list_test_cases(program: &Program, arguments: &[&str], version: Catch2Version) -> CaseListing {
+    let Some((options, specs)) = split_options_and_specs(arguments) else {
+        return CaseListing::Unknown;
     };
-    if matches!(specs[..], [spec] if names_one_case(spec)) {
-        return Cases::One;
+    if matches!(specs[..], [spec] if is_single_case_spec(spec)) {
+        return CaseListing::One;
     }
-    let Some(names) = names(program, &specs, version) else {
-        return Cases::Unknown;
+    let Some(names) = selectable_case_names(program, &specs, version) else {
+        return CaseListing::Unknown;
     };
     // The program may have ignored the request.
     if names.is_empty() && specs.is_empty() {
-        return Cases::Unknown;
+        return CaseListing::Unknown;
     }
     // Without this, version 2 passes if the name matches nothing.
-    let strict: &[&str] = if version == Version::Two {
+    let strict: &[&str] = if version == Catch2Version::Two {
         &["--warn", "NoTests"]
     } else {
         &[]
     };
-    Cases::listed(names.iter().map(|name| {
+    CaseListing::from_listed_cases(names.iter().map(|name| {
         let shared = options.iter().chain(strict).map(Into::into);
-        Case {
+        FrameworkTestCase {
             name: name.clone(),
-            arguments: selection(name, &names)
+            arguments: specs_selecting_only(name, &names)
                 .into_iter()
                 .map(Into::into)
                 .chain(shared)
@@ -62,71 +62,81 @@ pub(super) fn cases(program: &Program, arguments: &[&str], version: Version) -> 
 }
 
 /// The number of test cases that a command would run.
-pub(super) fn selected(program: &Program, arguments: &[&str], version: Version) -> Option<usize> {
-    let (_, specs) = split(arguments).filter(|(_, specs)| !specs.is_empty())?;
-    Some(list(program, &specs, version)?.len())
+pub(super) fn count_selected_cases(program: &Program, arguments: &[&str], version: Catch2Version) -> Option<usize> {
+    let (_, specs) = split_options_and_specs(arguments).filter(|(_, specs)| !specs.is_empty())?;
+    Some(list_case_names(program, &specs, version)?.len())
 }
 
 /// Determines whether a Catch2 run executed any test case, from the output of the console or compact reporter.
-pub(super) fn executed(output: &str) -> Option<Executed> {
+pub(super) fn execution_from_output(output: &str) -> Option<TestCaseExecutionStatus> {
     let totals = output.lines().rfind(|line| line.starts_with("test cases: "));
-    let skipped = |totals: &str| Some(format!("{0} | {0} skipped", number_after(totals, "test cases:")?));
+    let skipped = |totals: &str| {
+        Some(format!(
+            "{0} | {0} skipped",
+            max_number_after_label(totals, "test cases:")?
+        ))
+    };
     if totals.is_some_and(|totals| skipped(totals).is_some_and(|all| totals.trim_end().ends_with(&all))) {
-        Some(Executed::Skipped)
+        Some(TestCaseExecutionStatus::Skipped)
     } else if totals.is_some() || output.contains("All tests passed (") {
-        Some(Executed::Cases)
+        Some(TestCaseExecutionStatus::Cases)
     } else {
-        output.contains("No tests ran").then_some(Executed::Nothing)
+        output
+            .contains("No tests ran")
+            .then_some(TestCaseExecutionStatus::Nothing)
     }
 }
 
 /// The names of the Catch2 test cases that match `specs`, sorted because recent versions list them in random order. None if some cannot be
 /// selected, because a name has a line break.
-fn names(program: &Program, specs: &[&str], version: Version) -> Option<BTreeSet<String>> {
-    let (status, text) = listing(program, specs, version)?;
-    let mut lines = lines(&text);
+fn selectable_case_names(program: &Program, specs: &[&str], version: Catch2Version) -> Option<BTreeSet<String>> {
+    let (status, text) = run_listing_command(program, specs, version)?;
+    let mut lines = parse_listed_names(&text);
     let count = match version {
         // It exits with the number of test cases, up to 255, unless `main` drops that.
-        Version::Two => usize::try_from(status).ok().filter(|count| (1..255).contains(count)),
-        Version::Three => {
-            let xml = native::list(&with_specs(program, specs), &["--list-tests", "--reporter", "xml"]);
+        Catch2Version::Two => usize::try_from(status).ok().filter(|count| (1..255).contains(count)),
+        Catch2Version::Three => {
+            let xml = native::list(
+                &command_with_only_specs(program, specs),
+                &["--list-tests", "--reporter", "xml"],
+            );
             xml.map(|(_, xml)| xml.matches("<TestCase>").count())
                 .filter(|count| *count > 0)
         }
     };
     if let Some(count) = count.filter(|count| *count != lines.len()) {
         // The program may print lines of its own. They are in every listing, also in one that matches nothing.
-        let own = list(program, &["deadheat: no such test case"], version)?;
+        let own = list_case_names(program, &["deadheat: no such test case"], version)?;
         lines.retain(|line| !own.contains(line));
         // Older releases of version 2 exit with the number modulo 256.
-        if lines.len() != count && (version == Version::Three || lines.len() % 256 != count) {
+        if lines.len() != count && (version == Catch2Version::Three || lines.len() % 256 != count) {
             return None;
         }
     }
     Some(lines.into_iter().collect())
 }
 
-fn list(program: &Program, specs: &[&str], version: Version) -> Option<Vec<String>> {
-    listing(program, specs, version).map(|(_, text)| lines(&text))
+fn list_case_names(program: &Program, specs: &[&str], version: Catch2Version) -> Option<Vec<String>> {
+    run_listing_command(program, specs, version).map(|(_, text)| parse_listed_names(&text))
 }
 
-fn lines(listing: &str) -> Vec<String> {
+fn parse_listed_names(listing: &str) -> Vec<String> {
     let names = listing.lines().filter(|line| !line.is_empty());
-    names.map(|line| unquoted(line).to_owned()).collect()
+    names.map(|line| unquote_listed_name(line).to_owned()).collect()
 }
 
-fn listing(program: &Program, specs: &[&str], version: Version) -> Option<(i32, String)> {
-    let lister = with_specs(program, specs);
+fn run_listing_command(program: &Program, specs: &[&str], version: Catch2Version) -> Option<(i32, String)> {
+    let lister = command_with_only_specs(program, specs);
     match version {
-        Version::Two => native::list(&lister, &["--list-test-names-only"]),
-        Version::Three => {
+        Catch2Version::Two => native::list(&lister, &["--list-test-names-only"]),
+        Catch2Version::Three => {
             native::list(&lister, &["--list-tests", "--verbosity", "quiet"]).filter(|(status, _)| *status == 0)
         }
     }
 }
 
 /// A copy of the command with only these test specs as arguments. Options are left out, because a reporter would change the listing.
-fn with_specs(program: &Program, specs: &[&str]) -> Program {
+fn command_with_only_specs(program: &Program, specs: &[&str]) -> Program {
     Program {
         args: specs.iter().map(Into::into).collect(),
         ..program.clone()
@@ -134,7 +144,7 @@ fn with_specs(program: &Program, specs: &[&str]) -> Program {
 }
 
 /// The options and the test specs of a command line. None if an option is unknown: it may take a value or select tests.
-fn split<'a>(arguments: &[&'a str]) -> Option<(Vec<&'a str>, Vec<&'a str>)> {
+fn split_options_and_specs<'a>(arguments: &[&'a str]) -> Option<(Vec<&'a str>, Vec<&'a str>)> {
     let (mut options, mut specs) = (Vec::new(), Vec::new());
     let mut words = arguments.iter().copied();
     while let Some(word) = words.next() {
@@ -142,9 +152,9 @@ fn split<'a>(arguments: &[&'a str]) -> Option<(Vec<&'a str>, Vec<&'a str>)> {
         let is_in = |list: &str| list.split(' ').any(|option| option == name);
         if !word.starts_with('-') {
             specs.push(word);
-        } else if is_in(VALUED) && name == word {
+        } else if is_in(OPTIONS_WITH_VALUE) && name == word {
             options.extend([word, words.next()?]);
-        } else if is_in(VALUED) || is_in(FLAGS) {
+        } else if is_in(OPTIONS_WITH_VALUE) || is_in(OPTIONS_WITHOUT_VALUE) {
             options.push(word);
         } else {
             return None;
@@ -153,7 +163,7 @@ fn split<'a>(arguments: &[&'a str]) -> Option<(Vec<&'a str>, Vec<&'a str>)> {
     Some((options, specs))
 }
 
-fn names_one_case(spec: &str) -> bool {
+fn is_single_case_spec(spec: &str) -> bool {
     let mut characters = spec.chars();
     while let Some(character) = characters.next() {
         match character {
@@ -166,29 +176,29 @@ fn names_one_case(spec: &str) -> bool {
 }
 
 /// Removes the quotes that a Catch2 listing puts around names that start with `#`.
-fn unquoted(line: &str) -> &str {
+fn unquote_listed_name(line: &str) -> &str {
     let inner = line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     inner.filter(|name| name.starts_with('#')).unwrap_or(line)
 }
 
 /// The Catch2 test specs that select `name` and no other of `all`. Names that differ only in letter case or in outer blanks are selected
 /// together.
-fn selection(name: &str, all: &BTreeSet<String>) -> Vec<String> {
-    let own = pattern(name);
-    let mut specs = vec![escaped(&own)];
+fn specs_selecting_only(name: &str, all: &BTreeSet<String>) -> Vec<String> {
+    let own = name_to_pattern(name);
+    let mut specs = vec![escape_as_test_spec(&own)];
     if own.starts_with('*') || own.ends_with('*') {
         let others = all
             .iter()
-            .filter(|other| matches(&own, other))
-            .map(|other| pattern(other));
-        let exclusions = others.filter(|other| !matches(other, name));
-        specs.extend(exclusions.map(|other| format!("~{}", escaped(&other))));
+            .filter(|other| pattern_matches_name(&own, other))
+            .map(|other| name_to_pattern(other));
+        let exclusions = others.filter(|other| !pattern_matches_name(other, name));
+        specs.extend(exclusions.map(|other| format!("~{}", escape_as_test_spec(&other))));
     }
     specs
 }
 
 /// Turns a test name into a pattern, with a wildcard for any part that a Catch2 test spec cannot express.
-fn pattern(name: &str) -> String {
+fn name_to_pattern(name: &str) -> String {
     const NOT_UTF8: char = char::REPLACEMENT_CHARACTER;
     let name = name.trim_ascii();
     let name = name
@@ -201,7 +211,7 @@ fn pattern(name: &str) -> String {
 }
 
 /// Whether a Catch2 pattern matches `name`, ignoring case. A star at either end of the pattern is a wildcard, and cannot be escaped there.
-fn matches(pattern: &str, name: &str) -> bool {
+fn pattern_matches_name(pattern: &str, name: &str) -> bool {
     let (pattern, name) = (pattern.to_ascii_lowercase(), name.trim_ascii().to_ascii_lowercase());
     match pattern.strip_prefix('*') {
         Some(end) => end
@@ -214,7 +224,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// Turns a pattern into a Catch2 test spec by escaping its special characters.
-fn escaped(pattern: &str) -> String {
+fn escape_as_test_spec(pattern: &str) -> String {
     let mut spec = String::new();
     // The parser has not begun a name until it has read a character that is not escaped.
     let mut is_at_start = true;
@@ -232,30 +242,30 @@ mod tests {
 
     #[test]
     fn option_values_are_not_test_specs() {
-        let (options, specs) = split(&["-r", "xml", "[fast]", "--order=rand", "-s"]).unwrap();
+        let (options, specs) = split_options_and_specs(&["-r", "xml", "[fast]", "--order=rand", "-s"]).unwrap();
         assert_eq!(
             (options, specs),
             (vec!["-r", "xml", "--order=rand", "-s"], vec!["[fast]"])
         );
-        assert_eq!(split(&["--height", "3"]), None);
+        assert_eq!(split_options_and_specs(&["--height", "3"]), None);
     }
 
     #[test]
     fn a_star_in_a_name_selects_no_other_case() {
         let all = BTreeSet::from(["*ptr", "smart ptr", "exclude:x", "- a"].map(String::from));
-        assert_eq!(selection("*ptr", &all), ["*ptr", "~smart ptr"]);
-        assert_eq!(selection("exclude:x", &all), ["*xclude:x"]);
-        assert_eq!(selection("- a", &all), [r"\-\ a"]);
+        assert_eq!(specs_selecting_only("*ptr", &all), ["*ptr", "~smart ptr"]);
+        assert_eq!(specs_selecting_only("exclude:x", &all), ["*xclude:x"]);
+        assert_eq!(specs_selecting_only("- a", &all), [r"\-\ a"]);
     }
 
     #[test]
     fn an_escaped_name_selects_one_case() {
-        assert_eq!(escaped("~a, b[0]"), r"\~a\, b\[0\]");
-        assert!(names_one_case(&escaped("~a, b[0]")));
+        assert_eq!(escape_as_test_spec("~a, b[0]"), r"\~a\, b\[0\]");
+        assert!(is_single_case_spec(&escape_as_test_spec("~a, b[0]")));
         assert!(
             !["a*", "[tag]", "a,b", "~a", "exclude:a"]
                 .into_iter()
-                .any(names_one_case)
+                .any(is_single_case_spec)
         );
     }
 }

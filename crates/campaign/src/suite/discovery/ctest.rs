@@ -1,16 +1,16 @@
 //! The commands of a CMake build directory, with their CTest properties.
 
 use crate::suite::inputs::ctest;
-use crate::suite::test_case::{Relations, Test};
-use deadheat_confirm::harness::{ExpectedFailure, Harness, Pattern};
-use deadheat_report::test_result::Reason;
+use crate::suite::test_case::{SuiteTest, TestDependencies};
+use deadheat_confirm::harness::{CMakeRegex, ExpectedFailure, Harness};
+use deadheat_report::test_result::TestStatusReason;
 use serde_json::Value;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The value of a variable in CMake's cache.
-fn cached(directory: &Path, name: &str) -> Option<String> {
+fn cmake_cache_value(directory: &Path, name: &str) -> Option<String> {
     let cache = std::fs::read(directory.join("CMakeCache.txt")).ok()?;
     let value = |line: &str| {
         Some(
@@ -24,13 +24,13 @@ fn cached(directory: &Path, name: &str) -> Option<String> {
     String::from_utf8_lossy(&cache).lines().find_map(value)
 }
 
-pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
-    cached(directory, "CMAKE_HOME_DIRECTORY").map(PathBuf::from)
+pub(super) fn source_directory(directory: &Path) -> Option<PathBuf> {
+    cmake_cache_value(directory, "CMAKE_HOME_DIRECTORY").map(PathBuf::from)
 }
 
 /// For a multi-configuration CMake build, the configuration in which the most tests are built. In a tie, the first one.
-fn built_configuration(directory: &Path) -> Option<String> {
-    cached(directory, "CMAKE_GENERATOR").filter(|generator| generator.contains("Multi-Config"))?;
+fn configuration_with_most_built_tests(directory: &Path) -> Option<String> {
+    cmake_cache_value(directory, "CMAKE_GENERATOR").filter(|generator| generator.contains("Multi-Config"))?;
     let built = |name: &&str| {
         let tests = ctest::show(directory, Some(name)).and_then(|json| ctest::tests(&json));
         tests
@@ -39,22 +39,22 @@ fn built_configuration(directory: &Path) -> Option<String> {
             .filter(|test| !test.command.is_empty())
             .count()
     };
-    let names = cached(directory, "CMAKE_CONFIGURATION_TYPES")?;
+    let names = cmake_cache_value(directory, "CMAKE_CONFIGURATION_TYPES")?;
     names.rsplit(';').max_by_key(built).map(String::from)
 }
 
-pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<Vec<Test>, String> {
+pub(super) fn list_test_commands(directory: &Path, configuration: Option<&str>) -> Result<Vec<SuiteTest>, String> {
     let configuration = configuration
         .map(String::from)
-        .or_else(|| built_configuration(directory));
+        .or_else(|| configuration_with_most_built_tests(directory));
     let configuration = configuration.as_deref();
     let listed = ctest::tests(&ctest::show(directory, configuration)?)?;
     let depended_on: HashSet<&str> = listed.iter().flat_map(|test| test.texts("DEPENDS")).collect();
     let test = |listed: &ctest::Test| {
-        let mut test = command(listed, directory, configuration);
+        let mut test = test_from_ctest_entry(listed, directory, configuration);
         let scoped = |name: &str| format!("{}:{name}", directory.display());
         let names = |property| listed.texts(property).into_iter().map(scoped).collect();
-        test.relations = Relations {
+        test.relations = TestDependencies {
             key: depended_on.contains(&*listed.name).then(|| scoped(&listed.name)),
             depends: names("DEPENDS"),
             sets_up: names("FIXTURES_SETUP"),
@@ -66,26 +66,26 @@ pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<
     Ok(listed.iter().map(test).collect())
 }
 
-fn command(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) -> Test {
+fn test_from_ctest_entry(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) -> SuiteTest {
     let is_set = |property| listed.property(property).and_then(Value::as_bool) == Some(true);
     let texts = |property| listed.texts(property).into_iter().map(String::from).collect();
-    let patterns = |property| listed.texts(property).into_iter().map(Pattern::from).collect();
+    let patterns = |property| listed.texts(property).into_iter().map(CMakeRegex::from).collect();
     let number = |property| listed.property(property).and_then(Value::as_f64);
-    let mut bare = super::command(&listed.command, directory.into());
-    super::set_variable(&mut bare, "CTEST_INTERACTIVE_DEBUG_MODE", "1");
+    let mut bare = super::program_from_command_line(&listed.command, directory.into());
+    super::set_env_variable(&mut bare, "CTEST_INTERACTIVE_DEBUG_MODE", "1");
     if let Some(configuration) = configuration {
-        super::set_variable(&mut bare, "CMAKE_CONFIG_TYPE", configuration);
+        super::set_env_variable(&mut bare, "CMAKE_CONFIG_TYPE", configuration);
     }
     let (program, error) = match listed.apply(directory, &bare) {
         Ok(program) => (program, None),
-        Err(why) => (bare, Some(Reason::Text(why))),
+        Err(why) => (bare, Some(TestStatusReason::Text(why))),
     };
     let timeout = number("TIMEOUT").and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    let missing = listed.command.is_empty().then_some(Reason::NotBuilt);
-    Test {
+    let missing = listed.command.is_empty().then_some(TestStatusReason::NotBuilt);
+    SuiteTest {
         labels: texts("LABELS"),
         timeout: timeout.filter(|timeout| !timeout.is_zero()),
-        expected: Harness {
+        pass_rules: Harness {
             pass_status: None,
             failure: is_set("WILL_FAIL").then_some(ExpectedFailure::Exit),
             skip_status: number("SKIP_RETURN_CODE").map(|status| status as i32),
@@ -97,7 +97,10 @@ fn command(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) 
         },
         serial: is_set("RUN_SERIAL"),
         locks: texts("RESOURCE_LOCK"),
-        obstacle: is_set("DISABLED").then_some(Reason::Disabled).or(missing).or(error),
-        ..Test::new(&listed.name, program)
+        obstacle: is_set("DISABLED")
+            .then_some(TestStatusReason::Disabled)
+            .or(missing)
+            .or(error),
+        ..SuiteTest::new(&listed.name, program)
     }
 }

@@ -1,6 +1,6 @@
 //! The test cases of a doctest executable.
 
-use super::framework::{Case, Cases, Executed, number_after};
+use super::framework::{CaseListing, FrameworkTestCase, TestCaseExecutionStatus, max_number_after_label};
 use super::wildcard;
 use crate::suite::native;
 use deadheat_confirm::Program;
@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::ffi::OsString;
 
 /// The arguments with which a doctest executable only prints information and runs no test.
-pub(super) const QUERIES: &[&str] = &[
+pub(super) const INFO_ONLY_ARGUMENTS: &[&str] = &[
     "--list-test-cases",
     "--dt-list-test-cases",
     "-ltc",
@@ -21,35 +21,38 @@ pub(super) const QUERIES: &[&str] = &[
 ];
 
 /// The value of an argument, if it is one of these options. Each option has many spellings.
-fn value<'a>(argument: &'a str, options: &[&str]) -> Option<&'a str> {
+fn option_value<'a>(argument: &'a str, options: &[&str]) -> Option<&'a str> {
     let (name, value) = argument.strip_prefix('-')?.trim_start_matches('-').split_once('=')?;
     options.contains(&name.trim_start_matches("dt-")).then_some(value)
 }
 
-pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
-    let filter = |word| value(word, &["test-case", "tc"]);
+pub(super) fn list_test_cases(program: &Program, arguments: &[&str]) -> CaseListing {
+    let filter = |word| option_value(word, &["test-case", "tc"]);
     let last_filter = arguments.iter().rev().find_map(|word| filter(word));
     if last_filter.is_some_and(|filter| !filter.is_empty() && !filter.replace("\\,", "").contains(['*', '?', ','])) {
-        return Cases::One;
+        return CaseListing::One;
     }
     // A range of test numbers would apply again to each single case.
     if arguments
         .iter()
-        .any(|word| value(word, &["first", "f", "last", "l"]).is_some())
+        .any(|word| option_value(word, &["first", "f", "last", "l"]).is_some())
     {
-        return Cases::Unknown;
+        return CaseListing::Unknown;
     }
-    let (Some(enabled), Some(all)) = (list(program, &[]), list(program, &["--dt-no-skip"])) else {
-        return Cases::Unknown;
+    let (Some(enabled), Some(all)) = (
+        list_case_names(program, &[]),
+        list_case_names(program, &["--dt-no-skip"]),
+    ) else {
+        return CaseListing::Unknown;
     };
     let is_enabled: HashSet<&String> = enabled.iter().collect();
     let shared = arguments.iter().filter(|word| filter(word).is_none());
     let by_name = |name: &String| {
         // Commas can be escaped only in recent versions.
-        let pattern = wildcard::pattern(name, ",\\");
+        let pattern = wildcard::pattern_matching_name(name, ",\\");
         let matches_other = || (enabled.iter()).any(|other| other != name && wildcard::matches(&pattern, other));
         // An empty filter would select every test case.
-        let is_exact = !name.is_empty() && (wildcard::is_literal(&pattern) || !matches_other());
+        let is_exact = !name.is_empty() && (wildcard::has_no_wildcards(&pattern) || !matches_other());
         let own = [format!("--dt-test-case={pattern}"), "--dt-case-sensitive=true".into()];
         let words = shared.clone().map(Into::into).chain(own.map(Into::into));
         (words.collect::<Vec<OsString>>(), is_exact)
@@ -64,30 +67,34 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     };
     // Test cases of one name in different suites are selected together.
     let mut seen = HashSet::new();
-    Cases::listed(all.iter().filter(|name| seen.insert(*name)).map(|name| Case {
-        name: name.clone(),
-        arguments: match by_name(name) {
-            (arguments, true) => arguments,
-            (arguments, false) => by_number(name).unwrap_or(arguments),
-        },
-        variables: Vec::new(),
-        is_disabled: !is_enabled.contains(name),
-    }))
+    CaseListing::from_listed_cases(
+        all.iter()
+            .filter(|name| seen.insert(*name))
+            .map(|name| FrameworkTestCase {
+                name: name.clone(),
+                arguments: match by_name(name) {
+                    (arguments, true) => arguments,
+                    (arguments, false) => by_number(name).unwrap_or(arguments),
+                },
+                variables: Vec::new(),
+                is_disabled: !is_enabled.contains(name),
+            }),
+    )
 }
 
 /// The number of test cases that a command would run.
-pub(super) fn selected(program: &Program) -> Option<usize> {
-    number_after(&listing(program, &[])?, LISTED_COUNT)
+pub(super) fn count_selected_cases(program: &Program) -> Option<usize> {
+    max_number_after_label(&run_listing_command(program, &[])?, LISTING_COUNT_LABEL)
 }
 
 /// Determines whether a doctest run executed any test case, from the output of the console reporter.
-pub(super) fn executed(output: &str) -> Option<Executed> {
-    number_after(output, "[doctest] test cases:").map(Executed::of_count)
+pub(super) fn execution_from_output(output: &str) -> Option<TestCaseExecutionStatus> {
+    max_number_after_label(output, "[doctest] test cases:").map(TestCaseExecutionStatus::from_case_count)
 }
 
-const LISTED_COUNT: &str = "passing the current filters:";
+const LISTING_COUNT_LABEL: &str = "passing the current filters:";
 
-fn listing(program: &Program, more: &[&str]) -> Option<String> {
+fn run_listing_command(program: &Program, more: &[&str]) -> Option<String> {
     let mut lister = program.clone();
     let changes_output = |word: &str| {
         let name = word.trim_start_matches('-').trim_start_matches("dt-").split('=').next();
@@ -98,13 +105,13 @@ fn listing(program: &Program, more: &[&str]) -> Option<String> {
     (status == 0).then_some(text)
 }
 
-fn list(program: &Program, more: &[&str]) -> Option<Vec<String>> {
-    parse(&listing(program, more)?)
+fn list_case_names(program: &Program, more: &[&str]) -> Option<Vec<String>> {
+    parse_listed_names(&run_listing_command(program, more)?)
 }
 
 /// Extracts the test names from a doctest listing, where they are between two lines of `=`. None if the number of lines differs from the
 /// number of test cases, because a name has a line break.
-fn parse(listing: &str) -> Option<Vec<String>> {
+fn parse_listed_names(listing: &str) -> Option<Vec<String>> {
     let is_rule = |line: &&str| line.len() > 70 && line.bytes().all(|byte| byte == b'=');
     let lines = listing
         .split('\n')
@@ -114,5 +121,5 @@ fn parse(listing: &str) -> Option<Vec<String>> {
         .take_while(|line| !is_rule(line))
         .map(String::from)
         .collect();
-    (number_after(listing, LISTED_COUNT)? == names.len()).then_some(names)
+    (max_number_after_label(listing, LISTING_COUNT_LABEL)? == names.len()).then_some(names)
 }

@@ -1,40 +1,43 @@
 //! The test cases of an executable that uses GLib's test framework.
 
-use super::framework::{Case, Cases, Executed};
+use super::framework::{CaseListing, FrameworkTestCase, TestCaseExecutionStatus};
 use crate::suite::native;
 use deadheat_confirm::Program;
 
 /// The arguments with which a GLib test executable only lists its tests and runs none.
-pub(super) const QUERIES: &[&str] = &["-l"];
+pub(super) const INFO_ONLY_ARGUMENTS: &[&str] = &["-l"];
 /// The GLib test options that take no value and do not select tests.
-const FLAGS: [&str; 5] = ["--tap", "-k", "--keep-going", "--verbose", "--g-fatal-warnings"];
+const NON_SELECTING_FLAGS: [&str; 5] = ["--tap", "-k", "--keep-going", "--verbose", "--g-fatal-warnings"];
 
-pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
+pub(super) fn list_test_cases(program: &Program, arguments: &[&str]) -> CaseListing {
     if let ["-p", _] = arguments {
-        return Cases::One;
+        return CaseListing::One;
     }
-    let is_whole = arguments.iter().all(|word| FLAGS.contains(word));
+    let is_whole = arguments.iter().all(|word| NON_SELECTING_FLAGS.contains(word));
     let Some((0, listing)) = is_whole.then(|| native::list(program, &["-l"])).flatten() else {
-        return Cases::Unknown;
+        return CaseListing::Unknown;
     };
     let paths = Vec::from_iter(listing.lines().filter(|line| line.starts_with('/')));
-    Cases::listed(
+    CaseListing::from_listed_cases(
         paths
             .iter()
-            .map(|path| Case::with_arguments(path, arguments, &["-p", path])),
+            .map(|path| FrameworkTestCase::with_arguments(path, arguments, &["-p", path])),
     )
 }
 
 /// Determines whether a GLib test run executed any test case, from its result lines in the Test Anything Protocol.
-pub(super) fn executed(output: &str) -> Option<Executed> {
+pub(super) fn execution_from_output(output: &str) -> Option<TestCaseExecutionStatus> {
     let results = Vec::from_iter(
         output
             .lines()
             .filter(|line| line.starts_with("ok ") || line.starts_with("not ok ")),
     );
     match results[..] {
-        [] => output.lines().any(|line| line == "1..0").then_some(Executed::Nothing),
-        _ if results.iter().all(|line| line.contains(" # SKIP")) => Some(Executed::Skipped),
-        _ => Some(Executed::Cases),
+        [] => output
+            .lines()
+            .any(|line| line == "1..0")
+            .then_some(TestCaseExecutionStatus::Nothing),
+        _ if results.iter().all(|line| line.contains(" # SKIP")) => Some(TestCaseExecutionStatus::Skipped),
+        _ => Some(TestCaseExecutionStatus::Cases),
     }
 }

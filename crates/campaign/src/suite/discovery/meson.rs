@@ -3,11 +3,11 @@
 //! Meson's introspection file lacks `should_fail` and the default test setup, and drops the old value of a variable
 //! that a test appends to. Only its private data has these, so Meson itself is asked to read that.
 
-use crate::suite::test_case::Test;
+use crate::suite::test_case::SuiteTest;
 use deadheat_confirm::Program;
-use deadheat_confirm::harness::{ExpectedFailure, Harness, Tap};
+use deadheat_confirm::harness::{ExpectedFailure, Harness, TapOptions};
 use deadheat_report::Notice;
-use deadheat_report::test_result::Reason;
+use deadheat_report::test_result::TestStatusReason;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,17 +15,17 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// The path of Meson's list of tests, relative to the build directory.
-pub(super) const TESTS: &str = "meson-info/intro-tests.json";
+pub(super) const TEST_LIST_PATH: &str = "meson-info/intro-tests.json";
 /// The exit status by which a test skips itself.
-const SKIPPED: i32 = 77;
+const SKIP_EXIT_STATUS: i32 = 77;
 
 /// The environment variables that `meson test` sets unless the test or the user has. Meson picks the byte for `MALLOC_PERTURB_` at random,
 /// but it is fixed here because runs must be repeatable.
-const DEFAULT_VARIABLES: [(&str, &str); 2] = [("MALLOC_PERTURB_", "165"), ("MESON_TEST_ITERATION", "1")];
+const DEFAULT_ENV_VARIABLES: [(&str, &str); 2] = [("MALLOC_PERTURB_", "165"), ("MESON_TEST_ITERATION", "1")];
 
 /// A Python script that prints test details from Meson's private data. Meson runs it with `exec` inside a function, where a comprehension
 /// cannot see the script's variables.
-const READ_PRIVATE_DATA: &str = "
+const TEST_DETAILS_SCRIPT: &str = "
 import json, os, pickle
 from mesonbuild import build as builds, mtest
 build = builds.load('.')
@@ -58,7 +58,7 @@ print(json.dumps(details))
 ";
 
 #[derive(Deserialize)]
-struct Listed {
+struct ListedMesonTest {
     name: String,
     cmd: Vec<String>,
     env: BTreeMap<String, String>,
@@ -71,7 +71,7 @@ struct Listed {
 }
 
 #[derive(Default, Deserialize)]
-struct Details {
+struct MesonTestDetails {
     should_fail: bool,
     exit_status: Option<i32>,
     /// The test's changes to the environment. A variable without a value is removed.
@@ -79,36 +79,37 @@ struct Details {
     timeout_multiplier: Option<f64>,
     /// Meson's default test setup excludes this test's suite.
     is_excluded: bool,
-    tap: Tap,
+    tap: TapOptions,
 }
 
-pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
+pub(super) fn source_directory(directory: &Path) -> Option<PathBuf> {
     let info = std::fs::read(directory.join("meson-info/meson-info.json")).ok()?;
     let info: serde_json::Value = serde_json::from_slice(&info).ok()?;
     info["directories"]["source"].as_str().map(PathBuf::from)
 }
 
-pub(super) fn commands(directory: &Path, notices: &mut Vec<Notice>) -> Result<Vec<Test>, String> {
-    let json = std::fs::read(directory.join(TESTS)).map_err(|error| format!("{TESTS}: {error}"))?;
-    let listed: Vec<Listed> = serde_json::from_slice(&json).map_err(|error| format!("{TESTS}: {error}"))?;
-    let details = details(directory).filter(|details| details.len() == listed.len());
+pub(super) fn list_test_commands(directory: &Path, notices: &mut Vec<Notice>) -> Result<Vec<SuiteTest>, String> {
+    let json = std::fs::read(directory.join(TEST_LIST_PATH)).map_err(|error| format!("{TEST_LIST_PATH}: {error}"))?;
+    let listed: Vec<ListedMesonTest> =
+        serde_json::from_slice(&json).map_err(|error| format!("{TEST_LIST_PATH}: {error}"))?;
+    let details = read_private_test_details(directory).filter(|details| details.len() == listed.len());
     if details.is_none() {
         notices.push(Notice::MesonDataUnread);
     }
     let mut details = details.into_iter().flatten();
-    let test = |listed| command(listed, details.next().unwrap_or_default(), directory);
+    let test = |listed| test_from_meson_entry(listed, details.next().unwrap_or_default(), directory);
     Ok(listed.into_iter().map(test).collect())
 }
 
-fn details(directory: &Path) -> Option<Vec<Details>> {
+fn read_private_test_details(directory: &Path) -> Option<Vec<MesonTestDetails>> {
     let mut meson = Command::new("meson");
-    meson.args(["runpython", "-c", READ_PRIVATE_DATA]);
+    meson.args(["runpython", "-c", TEST_DETAILS_SCRIPT]);
     let output = meson.current_dir(directory).stdin(Stdio::null()).output().ok()?;
     serde_json::from_slice(&output.stdout).ok()
 }
 
-fn command(listed: Listed, details: Details, directory: &Path) -> Test {
-    let mut program = super::command(&listed.cmd, listed.workdir.unwrap_or_else(|| directory.into()));
+fn test_from_meson_entry(listed: ListedMesonTest, details: MesonTestDetails, directory: &Path) -> SuiteTest {
+    let mut program = super::program_from_command_line(&listed.cmd, listed.workdir.unwrap_or_else(|| directory.into()));
     set_environment(&mut program, &listed.env, &details.env);
     let seconds = listed.timeout.filter(|seconds| *seconds > 0.0);
     let seconds = seconds.map(|seconds| seconds * details.timeout_multiplier.unwrap_or(1.0));
@@ -118,36 +119,36 @@ fn command(listed: Listed, details: Details, directory: &Path) -> Test {
         .suite
         .iter()
         .filter_map(|suite| Some(suite.split_once(':')?.1.to_owned()));
-    Test {
+    SuiteTest {
         labels: listed.suite.iter().cloned().chain(short).collect(),
         timeout: timeout.filter(|timeout| !timeout.is_zero()),
-        expected: Harness {
+        pass_rules: Harness {
             failure: details.should_fail.then_some(ExpectedFailure::ExitOrCrash),
-            skip_status: Some(SKIPPED),
+            skip_status: Some(SKIP_EXIT_STATUS),
             required_status: details.exit_status,
             tap: (listed.protocol == "tap").then_some(details.tap),
             ..Harness::default()
         },
         serial: !listed.is_parallel,
-        obstacle: details.is_excluded.then_some(Reason::Disabled),
-        ..Test::new(listed.name, program)
+        obstacle: details.is_excluded.then_some(TestStatusReason::Disabled),
+        ..SuiteTest::new(listed.name, program)
     }
 }
 
 fn set_environment(program: &mut Program, listed: &BTreeMap<String, String>, exact: &BTreeMap<String, Option<String>>) {
     for (name, value) in listed {
-        super::set_variable(program, name, value);
+        super::set_env_variable(program, name, value);
     }
     for (name, value) in exact {
         match value {
-            Some(value) => super::set_variable(program, name, value),
+            Some(value) => super::set_env_variable(program, name, value),
             None => program.environment.retain(|(known, _)| known != name.as_str()),
         }
     }
-    for (name, value) in DEFAULT_VARIABLES {
+    for (name, value) in DEFAULT_ENV_VARIABLES {
         let mut variables = program.environment.iter();
         if !variables.any(|(known, value)| known == name && !value.is_empty()) {
-            super::set_variable(program, name, value);
+            super::set_env_variable(program, name, value);
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The wildcard patterns of GoogleTest and doctest: `?` is any byte, `*` any bytes, and neither can be escaped.
 
-/// A pattern that matches a name, without the characters that have a meaning in a filter. It may match other names too.
-pub(super) fn pattern(name: &str, special: &str) -> String {
+/// Builds a wildcard pattern that matches `name`, by replacing the `special` characters, which have a meaning in a filter, with wildcards.
+/// The pattern may match other names too.
+pub(super) fn pattern_matching_name(name: &str, special: &str) -> String {
     let replaced = |character| match character {
         // It stands for bytes that are not UTF-8.
         char::REPLACEMENT_CHARACTER => '*',
@@ -11,7 +12,7 @@ pub(super) fn pattern(name: &str, special: &str) -> String {
     name.chars().map(replaced).collect()
 }
 
-pub(super) fn is_literal(pattern: &str) -> bool {
+pub(super) fn has_no_wildcards(pattern: &str) -> bool {
     !pattern.contains(['*', '?'])
 }
 
@@ -37,7 +38,7 @@ mod tests {
 
     #[test]
     fn a_pattern_matches_its_name_and_similar_ones() {
-        assert_eq!(pattern("a:b*\u{fffd}c", ":"), "a?b?*c");
+        assert_eq!(pattern_matching_name("a:b*\u{fffd}c", ":"), "a?b?*c");
         assert!(matches("a?b", "a:b") && matches("a*b*", "aab") && matches("*", ""));
         assert!(!matches("a?b", "aéb") && !matches("a*b", "abc") && !matches("a?", "a"));
     }

@@ -8,18 +8,18 @@ use shlex::Shlex;
 /// The maximum number of inputs in one list.
 pub const MAX_INPUTS: usize = 10_000;
 /// The maximum number of words in one list.
-const MAX_WORDS: usize = 1_000_000;
+const MAX_WORDS_PER_LIST: usize = 1_000_000;
 
-/// A line that is neither blank nor a comment.
+/// One parsed line of an input list that is neither blank nor a comment: the settings and arguments of one input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Line {
     /// The line number, counted from 1.
     pub number: usize,
-    /// The file of `stdin=`.
+    /// The file that the line's `stdin=` setting names as standard input.
     pub stdin: Option<String>,
-    /// The directory of `cwd=`.
+    /// The working directory that the line's `cwd=` setting names.
     pub directory: Option<String>,
-    /// The directory of `files=`.
+    /// The directory that the line's `files=` setting names.
     pub files: Option<String>,
     /// The names and values of `env=`, in order.
     pub variables: Vec<(String, String)>,
@@ -27,9 +27,9 @@ pub struct Line {
     pub arguments: Vec<String>,
 }
 
-/// Why a line is refused.
+/// Why a line of an input list cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SyntaxError {
+pub enum ListSyntaxError {
     /// An unbalanced quote.
     #[error("a quote is not closed")]
     OpenQuote,
@@ -40,30 +40,30 @@ pub enum SyntaxError {
     #[error("more than {MAX_INPUTS} inputs; split the list")]
     TooManyLines,
     /// The list has more than the maximum number of words with this line.
-    #[error("more than {MAX_WORDS} words; split the list")]
+    #[error("more than {MAX_WORDS_PER_LIST} words; split the list")]
     TooManyWords,
 }
 
 /// Parses a list. An error comes with its line number.
-pub fn parse(text: &str) -> Result<Vec<Line>, (usize, SyntaxError)> {
+pub fn parse(text: &str) -> Result<Vec<Line>, (usize, ListSyntaxError)> {
     let mut lines = Vec::new();
-    let mut words_left = MAX_WORDS;
+    let mut words_left = MAX_WORDS_PER_LIST;
     for (number, line) in (1..).zip(text.lines()) {
-        let words = words(line, words_left).map_err(|error| (number, error))?;
+        let words = split_shell_words(line, words_left).map_err(|error| (number, error))?;
         if words.is_empty() {
             continue;
         }
         if lines.len() == MAX_INPUTS {
-            return Err((number, SyntaxError::TooManyLines));
+            return Err((number, ListSyntaxError::TooManyLines));
         }
         words_left -= words.len();
-        lines.push(Line::of(number, words).map_err(|error| (number, error))?);
+        lines.push(Line::from_words(number, words).map_err(|error| (number, error))?);
     }
     Ok(lines)
 }
 
 impl Line {
-    fn of(number: usize, words: Vec<String>) -> Result<Line, SyntaxError> {
+    fn from_words(number: usize, words: Vec<String>) -> Result<Line, ListSyntaxError> {
         let mut line = Line {
             number,
             ..Line::default()
@@ -75,7 +75,7 @@ impl Line {
                 "cwd" => line.directory = Some(value.into()),
                 "files" => line.files = Some(value.into()),
                 "env" => {
-                    let (name, value) = value.split_once('=').ok_or(SyntaxError::Variable)?;
+                    let (name, value) = value.split_once('=').ok_or(ListSyntaxError::Variable)?;
                     line.variables.push((name.into(), value.into()));
                 }
                 _ => break,
@@ -87,8 +87,8 @@ impl Line {
     }
 }
 
-/// A line in which every kind of white space that is neither quoted nor escaped is a space, such as a no-break space.
-fn with_plain_spaces(line: &str) -> String {
+/// Replaces each white space character that is neither quoted nor escaped, such as a no-break space, with an ASCII space.
+fn normalise_whitespace(line: &str) -> String {
     let (mut quote, mut is_escaped) = (None, false);
     let plain = |character: char| {
         match (std::mem::take(&mut is_escaped), quote, character) {
@@ -104,15 +104,15 @@ fn with_plain_spaces(line: &str) -> String {
 }
 
 /// Splits a line into at most `limit` words, as a shell does.
-fn words(line: &str, limit: usize) -> Result<Vec<String>, SyntaxError> {
-    let line = with_plain_spaces(line);
+fn split_shell_words(line: &str, limit: usize) -> Result<Vec<String>, ListSyntaxError> {
+    let line = normalise_whitespace(line);
     // A backslash at the end escapes nothing, and is dropped.
     let backslashes = line.len() - line.trim_end_matches('\\').len();
     let mut lexer = Shlex::new(&line[..line.len() - backslashes % 2]);
     let words: Vec<String> = lexer.by_ref().take(limit + 1).collect();
     match () {
-        () if words.len() > limit => Err(SyntaxError::TooManyWords),
-        () if lexer.had_error => Err(SyntaxError::OpenQuote),
+        () if words.len() > limit => Err(ListSyntaxError::TooManyWords),
+        () if lexer.had_error => Err(ListSyntaxError::OpenQuote),
         () => Ok(words),
     }
 }
@@ -123,17 +123,17 @@ mod tests {
 
     #[test]
     fn words_are_those_of_a_shell() {
-        let split = |line| words(line, 10).unwrap();
+        let split = |line| split_shell_words(line, 10).unwrap();
         assert_eq!(split(r#"a 'b c' "d\"e" f\ g '' # h"#), ["a", "b c", "d\"e", "f g", ""]);
-        assert_eq!(words("'a", 10), Err(SyntaxError::OpenQuote));
+        assert_eq!(split_shell_words("'a", 10), Err(ListSyntaxError::OpenQuote));
         assert_eq!(split(r"a b\\\"), ["a", r"b\"]);
         assert_eq!(
             split("a\u{a0}b\x0c'c\u{a0}d' e\\\u{a0}f"),
             ["a", "b", "c\u{a0}d", "e\u{a0}f"]
         );
         assert!(split("  # nothing").is_empty());
-        assert_eq!(words("a b c", 2), Err(SyntaxError::TooManyWords));
-        assert_eq!(words("a b # c", 2).unwrap(), ["a", "b"]);
+        assert_eq!(split_shell_words("a b c", 2), Err(ListSyntaxError::TooManyWords));
+        assert_eq!(split_shell_words("a b # c", 2).unwrap(), ["a", "b"]);
     }
 
     #[test]
@@ -141,6 +141,6 @@ mod tests {
         let full = format!("# comment\n{}", "a\n".repeat(MAX_INPUTS));
         assert_eq!(parse(&full).unwrap().len(), MAX_INPUTS);
         let error = parse(&format!("{full}a\n'never read"));
-        assert_eq!(error, Err((MAX_INPUTS + 2, SyntaxError::TooManyLines)));
+        assert_eq!(error, Err((MAX_INPUTS + 2, ListSyntaxError::TooManyLines)));
     }
 }

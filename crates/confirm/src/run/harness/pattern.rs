@@ -4,7 +4,7 @@
 //! next character literal, except in brackets, where it is ordinary. There are no counted repetitions and no named
 //! classes. An invalid expression matches nothing.
 
-use super::Printed;
+use super::CapturedOutput;
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
@@ -12,42 +12,42 @@ use std::sync::OnceLock;
 /// A regular expression in CMake's syntax.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Pattern {
+pub struct CMakeRegex {
     source: String,
     #[serde(skip)]
     compiled: OnceLock<Option<Regex>>,
 }
 
-impl From<&str> for Pattern {
-    fn from(source: &str) -> Pattern {
-        Pattern {
+impl From<&str> for CMakeRegex {
+    fn from(source: &str) -> CMakeRegex {
+        CMakeRegex {
             source: source.into(),
             compiled: OnceLock::new(),
         }
     }
 }
 
-impl PartialEq for Pattern {
-    fn eq(&self, other: &Pattern) -> bool {
+impl PartialEq for CMakeRegex {
+    fn eq(&self, other: &CMakeRegex) -> bool {
         self.source == other.source
     }
 }
 
-impl Eq for Pattern {}
+impl Eq for CMakeRegex {}
 
-impl Pattern {
+impl CMakeRegex {
     /// The regular expression as the user wrote it.
     pub fn source(&self) -> &str {
         &self.source
     }
 
-    /// Whether the pattern matches `text`, which is one of the results of [`texts`].
+    /// Whether the pattern matches `text`, which is a test's output as prepared by [`output_as_ctest_reads_it`].
     pub(super) fn is_match(&self, text: &str) -> bool {
         // A plain search is far faster in a long output.
         if self.source.is_ascii() && !self.source.contains(|c| "^$.[()|*+?\\".contains(c)) {
             return text.contains(&self.source);
         }
-        let compile = || Regex::new(&translated(self.source.as_bytes())?).ok();
+        let compile = || Regex::new(&translate_cmake_regex(self.source.as_bytes())?).ok();
         let regex = self.compiled.get_or_init(compile).as_ref();
         regex.is_some_and(|regex| regex.is_match(text))
     }
@@ -55,7 +55,7 @@ impl Pattern {
 
 /// The output as CTest would read it, with one character for each byte. CTest reads both streams from one pipe. Their
 /// interleaving is not recorded here, so there is a text for each of the two orders.
-pub(super) fn texts(printed: Printed<'_>) -> Vec<String> {
+pub(super) fn output_as_ctest_reads_it(printed: CapturedOutput<'_>) -> Vec<String> {
     let text = |first: &[u8], second: &[u8]| {
         let text: String = first.iter().chain(second).map(|byte| char::from(*byte)).collect();
         // CTest splits the output into lines, and ends each with a newline.
@@ -73,16 +73,16 @@ pub(super) fn texts(printed: Printed<'_>) -> Vec<String> {
 }
 
 /// Translates a CMake regular expression to the syntax of `regex-lite`. Returns `None` if it is invalid.
-fn translated(mut source: &[u8]) -> Option<String> {
+fn translate_cmake_regex(mut source: &[u8]) -> Option<String> {
     let mut regex = String::from("(?s)");
     let mut has_operand = false;
     while let Some(&byte) = source.split_off_first() {
         match byte {
             b'*' | b'+' | b'?' if !has_operand => return None,
             b'*' | b'+' | b'?' | b'(' | b')' | b'|' | b'^' | b'$' | b'.' => regex.push(byte.into()),
-            b'\\' => regex += &literal(*source.split_off_first()?),
-            b'[' => regex += &class(&mut source)?,
-            _ => regex += &literal(byte),
+            b'\\' => regex += &escape_byte_for_regex(*source.split_off_first()?),
+            b'[' => regex += &translate_character_class(&mut source)?,
+            _ => regex += &escape_byte_for_regex(byte),
         }
         has_operand = !b"*+?(|".contains(&byte);
     }
@@ -90,7 +90,7 @@ fn translated(mut source: &[u8]) -> Option<String> {
 }
 
 /// Translates the character class that `source` starts with, after its opening bracket, and advances `source` past it.
-fn class(source: &mut &[u8]) -> Option<String> {
+fn translate_character_class(source: &mut &[u8]) -> Option<String> {
     let is_negated = source.first() == Some(&b'^');
     let rest = &source[usize::from(is_negated)..];
     // The first member may be a closing bracket.
@@ -100,14 +100,18 @@ fn class(source: &mut &[u8]) -> Option<String> {
     let mut regex = String::from(if is_negated { "[^" } else { "[" });
     for (at, &member) in members.iter().enumerate() {
         regex += &match members.get(at + 1) {
-            Some(&last) if member == b'-' && at > 0 => format!("{}-{}", literal(members[at - 1]), literal(last)),
-            _ => literal(member),
+            Some(&last) if member == b'-' && at > 0 => format!(
+                "{}-{}",
+                escape_byte_for_regex(members[at - 1]),
+                escape_byte_for_regex(last)
+            ),
+            _ => escape_byte_for_regex(member),
         };
     }
     Some(regex + "]")
 }
 
-fn literal(byte: u8) -> String {
+fn escape_byte_for_regex(byte: u8) -> String {
     format!("\\x{byte:02x}")
 }
 
@@ -145,7 +149,7 @@ mod tests {
             ("a*?", "a", false),
             ("(a", "(a", false),
         ] {
-            let found = Pattern::from(pattern).is_match(&texts(printed(output))[0]);
+            let found = CMakeRegex::from(pattern).is_match(&output_as_ctest_reads_it(printed(output))[0]);
             assert_eq!(found, expected, "{pattern:?} in {output:?}");
         }
     }

@@ -1,28 +1,30 @@
 //! The counts from which the cost of a run is computed.
 
 use super::Records;
-use deadheat_model::cost::Counts;
+use deadheat_model::cost::RunCostCounters;
 use deadheat_wire::residue::Residue;
 use deadheat_wire::usage::Use;
 
 impl Records {
     /// The cost of the run, which is charged to the budget. `detects` says whether the run had race detection.
     pub fn cost(&self, detects: bool) -> deadheat_model::cost::Cost {
-        self.counts().discounting(self.repeated_steps).cost(detects)
+        self.counts()
+            .with_fast_path_discount(self.repeated_steps)
+            .run_cost(detects)
     }
 
     /// The counts of threads, steps, switches and other work, summed over all processes of the run.
-    pub fn counts(&self) -> Counts {
-        let mut counts = Counts {
+    pub fn counts(&self) -> RunCostCounters {
+        let mut counts = RunCostCounters {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
             atomics: self.atomic_variables,
             rare: self.rare_work,
             needs_restart: self.rare_work.connections > 0 && self.may_notice.contains(&Residue::Ports),
             is_interpreted: !self.labels.is_empty(),
             processes: Some((self.processes.len() + self.helpers.len()) as u64)
-                .filter(|count| *count > 1 || self.used.iter().any(|used| shows_threads(used)))
+                .filter(|count| *count > 1 || self.used.iter().any(|used| is_proc_thread_info_file(used)))
                 .unwrap_or(0),
-            ..Counts::default()
+            ..RunCostCounters::default()
         };
         // Other runs are mostly made from scratch.
         if counts.processes == 0 && !counts.needs_restart {
@@ -51,7 +53,7 @@ impl Records {
 }
 
 /// Whether `used` is a file in `/proc` in which a process can see its kernel threads.
-fn shows_threads(used: &Use) -> bool {
+fn is_proc_thread_info_file(used: &Use) -> bool {
     let Use::File(_, path) = used else { return false };
     let mut parts = path
         .strip_prefix(b"/proc/")

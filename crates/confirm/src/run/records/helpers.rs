@@ -26,7 +26,7 @@ pub struct Helpers {
 impl Helpers {
     /// Examines the uninstrumented child processes of a run. `directory` is the real working directory, and `scratch` holds the files that
     /// are private to single runs.
-    pub(crate) fn of(records: &Records, directory: &Path, scratch: &Path) -> Helpers {
+    pub(crate) fn examine_uninstrumented_children(records: &Records, directory: &Path, scratch: &Path) -> Helpers {
         let mut helpers = Helpers {
             programs: records.helpers.iter().map(|launch| launch.program.clone()).collect(),
             threads: records.started_threads(),
@@ -35,9 +35,9 @@ impl Helpers {
         for launch in &records.helpers {
             let own = Path::new(&launch.directory);
             let base = if own.starts_with(scratch) { directory } else { own };
-            let paths = launches::words(launch).filter_map(|word| base.join(word).canonicalize().ok());
-            for path in paths.filter(|path| is_shared(path, scratch)) {
-                let (is_changed, is_new) = changes_since(launch, &path);
+            let paths = launches::command_line_words(launch).filter_map(|word| base.join(word).canonicalize().ok());
+            for path in paths.filter(|path| is_shared_between_runs(path, scratch)) {
+                let (is_changed, is_new) = changed_and_created_since(launch, &path);
                 helpers.created |= is_new;
                 if is_changed || is_new {
                     helpers
@@ -50,13 +50,13 @@ impl Helpers {
     }
 }
 
-fn is_shared(path: &Path, scratch: &Path) -> bool {
+fn is_shared_between_runs(path: &Path, scratch: &Path) -> bool {
     !path.starts_with(scratch) && !path.starts_with("/proc") && !path.starts_with("/sys")
 }
 
-/// Whether a file was changed since the launch, and whether it was created since then. Directories never count as changed, because one such
-/// as `/tmp` changes all the time.
-fn changes_since(launch: &Launch, path: &Path) -> (bool, bool) {
+/// Whether a file was changed since the child process of `launch` started, and whether it was created since then. Directories never count
+/// as changed, because one such as `/tmp` changes all the time.
+fn changed_and_created_since(launch: &Launch, path: &Path) -> (bool, bool) {
     let Ok(metadata) = path.metadata() else {
         return (false, false);
     };

@@ -12,7 +12,7 @@ use deadheat_wire::record::Launch;
 use std::path::{Path, PathBuf};
 
 /// The prefixes of the symbols by which a C, C++ or OpenMP program starts threads.
-const THREAD_STARTS: [&str; 5] = [
+const THREAD_CREATION_SYMBOLS: [&str; 5] = [
     "pthread_create",
     "thrd_create",
     "_ZNSt6thread15_M_start_thread",
@@ -20,10 +20,10 @@ const THREAD_STARTS: [&str; 5] = [
     "__kmpc_fork_call",
 ];
 /// What separates the words of a shell command, or an option from its value.
-const SEPARATORS: &[char] = &[' ', '\t', '\n', ';', '&', '|', '<', '>', '(', ')', '\'', '"', '`', '='];
+const SHELL_WORD_SEPARATORS: &[char] = &[' ', '\t', '\n', ';', '&', '|', '<', '>', '(', ')', '\'', '"', '`', '='];
 
 /// The words of a command line that may name files.
-pub(super) fn words(launch: &Launch) -> impl Iterator<Item = &str> {
+pub(super) fn command_line_words(launch: &Launch) -> impl Iterator<Item = &str> {
     let parts = launch.arguments.iter().flat_map(|argument| {
         let quoted = ['\'', '"']
             .into_iter()
@@ -31,7 +31,7 @@ pub(super) fn words(launch: &Launch) -> impl Iterator<Item = &str> {
         [argument.as_str()]
             .into_iter()
             .chain(quoted)
-            .chain(argument.split(SEPARATORS))
+            .chain(argument.split(SHELL_WORD_SEPARATORS))
     });
     parts.filter(|word| !word.is_empty())
 }
@@ -64,7 +64,7 @@ impl Launches {
         self.exec_failed(id);
     }
 
-    /// Adds the launches that never came under control to the records. `own` is the id of the first process.
+    /// Adds to the records the launched programs that never came under the scheduler's control. `own` is the id of the run's first process.
     pub(super) fn conclude(self, own: Option<u32>, records: &mut Records) {
         let is_launcher = records.started_threads() == 0;
         for (id, launch) in self.open {
@@ -75,7 +75,8 @@ impl Launches {
                 records.uncontrolled.push(launch.program.clone());
             } else if is_launcher {
                 let is_controlled = |file: &Path| records.processes.iter().any(|p| Path::new(&p.program) == file);
-                let threaded = executables(&launch).find(|file| !is_controlled(file) && starts_threads(file));
+                let threaded =
+                    candidate_executables(&launch).find(|file| !is_controlled(file) && imports_thread_creation(file));
                 let threaded = threaded.map(|file| file.to_string_lossy().into_owned());
                 records.uncontrolled.extend(threaded);
             }
@@ -88,18 +89,19 @@ impl Launches {
     }
 }
 
-/// The program of a launch, and the files that its arguments name by a path, since it may be a shell or a wrapper.
-fn executables(launch: &Launch) -> impl Iterator<Item = PathBuf> {
+/// The executables that a child process may have run: its program, and the files that its arguments name by a path, since the program may
+/// be a shell or a wrapper.
+fn candidate_executables(launch: &Launch) -> impl Iterator<Item = PathBuf> {
     let search_path = std::env::var_os("PATH").filter(|_| !launch.program.contains('/'));
     let mut directories = search_path.iter().flat_map(std::env::split_paths);
     let found = directories.find_map(|directory| directory.join(&launch.program).canonicalize().ok());
-    let paths = [launch.program.as_str()].into_iter().chain(words(launch));
+    let paths = [launch.program.as_str()].into_iter().chain(command_line_words(launch));
     let paths = paths.filter(|word| word.contains('/'));
     let files = paths.filter_map(|word| Path::new(&launch.directory).join(word).canonicalize().ok());
     found.into_iter().chain(files).filter(|file| file.is_file())
 }
 
-fn starts_threads(file: &Path) -> bool {
-    let is_start = |name: &String| THREAD_STARTS.iter().any(|start| name.starts_with(start));
+fn imports_thread_creation(file: &Path) -> bool {
+    let is_start = |name: &String| THREAD_CREATION_SYMBOLS.iter().any(|start| name.starts_with(start));
     imports(file).is_some_and(|names| names.iter().any(is_start))
 }

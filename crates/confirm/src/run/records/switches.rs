@@ -11,7 +11,7 @@ pub struct Switches {
     /// The encoded switches, sorted by process, and within a process by time.
     chunks: Vec<(ProcessName, Box<[u8]>)>,
     count: usize,
-    list: OnceLock<Vec<Switch>>,
+    decoded_cache: OnceLock<Vec<Switch>>,
 }
 
 impl Switches {
@@ -24,7 +24,7 @@ impl Switches {
         let at = self.chunks.partition_point(|(process, _)| *process <= first.process);
         self.chunks.insert(at, (first.process, bytes.into()));
         self.count += switches.len();
-        self.list = OnceLock::new();
+        self.decoded_cache = OnceLock::new();
     }
 
     /// The number of switches.
@@ -33,7 +33,7 @@ impl Switches {
     }
 
     /// Decodes the switches one by one, without caching the decoded list.
-    pub fn decoded(&self) -> impl Iterator<Item = Switch> {
+    pub fn decode_switches(&self) -> impl Iterator<Item = Switch> {
         let decode = |(_, bytes): &(_, Box<[u8]>)| postcard::from_bytes::<Vec<Switch>>(bytes).unwrap_or_default();
         self.chunks.iter().flat_map(decode)
     }
@@ -43,9 +43,9 @@ impl Deref for Switches {
     type Target = [Switch];
 
     fn deref(&self) -> &[Switch] {
-        self.list.get_or_init(|| {
+        self.decoded_cache.get_or_init(|| {
             let mut list = Vec::with_capacity(self.count);
-            list.extend(self.decoded());
+            list.extend(self.decode_switches());
             list
         })
     }

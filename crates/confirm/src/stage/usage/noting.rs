@@ -1,6 +1,6 @@
 //! Collects the functions, files and environment variables that each run of a program has used.
 
-use super::{Usage, hides_something, real_path};
+use super::{Usage, host_path_of_run_path, may_have_unrecorded_dependencies};
 use crate::run::{End, Run, StopReason};
 use crate::stage::Stage;
 use deadheat_wire::usage::Use;
@@ -13,7 +13,7 @@ use std::sync::PoisonError;
 impl Stage {
     /// The functions, files and variables that the runs have used. `None` if there was no run, or if something outside deadheat's control
     /// took part.
-    pub fn usage(&self) -> Option<Usage> {
+    pub fn used_functions_files_and_env_vars(&self) -> Option<Usage> {
         let options = &self.options;
         let has_commands = options.client.is_some() || options.setup.is_some() || options.oracle.check.is_some();
         let usage = self.usage.lock().ok()?;
@@ -21,8 +21,8 @@ impl Stage {
     }
 
     /// The hashes of the files that a run has written and left behind, if its plan asked for them.
-    pub(in crate::stage) fn written_files(&self, run: &Run) -> BTreeMap<PathBuf, u64> {
-        let real = |path: &[u8]| real_path(Path::new(OsStr::from_bytes(path)), self.scratch.root());
+    pub(in crate::stage) fn written_file_hashes(&self, run: &Run) -> BTreeMap<PathBuf, u64> {
+        let real = |path: &[u8]| host_path_of_run_path(Path::new(OsStr::from_bytes(path)), self.scratch.root());
         let files = run.records.used.iter().filter_map(|used| match &used.record {
             Use::Written(path, hash) => Some((real(path)?, *hash)),
             _ => None,
@@ -37,9 +37,9 @@ impl Stage {
         }
         let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
         usage.has_runs = true;
-        usage.is_incomplete |= hides_something(&run.records);
+        usage.is_incomplete |= may_have_unrecorded_dependencies(&run.records);
         if !usage.is_incomplete {
-            usage.add(&run.records, self.scratch.root());
+            usage.add_dependencies_from_records(&run.records, self.scratch.root());
         }
     }
 }

@@ -13,11 +13,11 @@ use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 impl Executor<'_> {
     /// Runs the schedule of a plan with every access checked against the freed blocks. The run's `freed_uses` are candidates.
     pub fn list_freed_accesses(self, plan: &Plan) -> Result<Run, RunError> {
-        self.run(&Executor::freed_access_plan(plan))
+        self.run(&Executor::plan_checking_freed_accesses(plan))
     }
 
-    /// The plan for a run with the same schedule that checks every access against the freed blocks.
-    pub fn freed_access_plan(plan: &Plan) -> Plan {
+    /// The plan for a run with the same schedule as `plan` that checks every memory access against the freed heap blocks.
+    pub fn plan_checking_freed_accesses(plan: &Plan) -> Plan {
         let mut plan = plan.clone();
         plan.mode = Mode::Statements {
             granules: Vec::new(),
@@ -29,14 +29,14 @@ impl Executor<'_> {
 }
 
 impl Judge<'_> {
-    /// Lists the accesses to freed blocks under a schedule of the hunt, with [`Executor::list_freed_accesses`].
+    /// Makes a run under this schedule that lists its accesses to freed heap blocks, with [`Executor::list_freed_accesses`].
     pub fn list_freed_accesses(&self, schedule: &Scheduling) -> Result<Run, RunError> {
         self.executor
-            .list_freed_accesses(&self.scheduled(schedule, Targets::default()))
+            .list_freed_accesses(&self.plan_monitoring_targets(schedule, Targets::default()))
     }
 
-    /// Proves the first use of a freed block in `listing` that depends on the schedule. Uses that the default schedule shows too go to the
-    /// log.
+    /// Proves the first use after free in the run `listing` that depends on the schedule. Uses that also occur under the default schedule
+    /// go to the executor's log instead.
     pub fn prove_freed_accesses(
         &self,
         schedule: &Scheduling,
@@ -52,15 +52,15 @@ impl Judge<'_> {
             atomics: true,
             ..Targets::default()
         };
-        let mut plan = self.scheduled(schedule, targets);
+        let mut plan = self.plan_monitoring_targets(schedule, targets);
         plan.extension.second.keeps_freed_blocks = true;
         let run = self.executor.run(&plan)?;
         if run.records.freed_uses.is_empty() {
             // A run from a checkpoint misses the uses before the first thread is created.
-            self.executor.learn_baseline_uses(&plan)?;
+            self.executor.learn_default_schedule_freed_uses(&plan)?;
             return Ok(None);
         }
         let (plan, run) = self.with_end(plan, run)?;
-        self.freed_use_in(&plan, &run)
+        self.reproduce_use_after_free(&plan, &run)
     }
 }

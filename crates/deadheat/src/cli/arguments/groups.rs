@@ -71,10 +71,10 @@ pub struct Measuring {
 #[derive(Debug, Args)]
 pub struct Searching {
     /// generational (the most promising inputs first) or depth-first (every path once)
-    #[arg(long, value_name = "ORDER", default_value = "generational", value_parser = order, help_heading = "Exploring inputs")]
+    #[arg(long, value_name = "ORDER", default_value = "generational", value_parser = parse_search_order, help_heading = "Exploring inputs")]
     pub search: deadheat_campaign::explore::Order,
     /// Skip branch flips that other paths make redundant: off, branch (may miss races) or race-safe
-    #[arg(long, value_name = "MODE", default_value = "off", value_parser = prune, help_heading = "Exploring inputs")]
+    #[arg(long, value_name = "MODE", default_value = "off", value_parser = parse_prune_mode, help_heading = "Exploring inputs")]
     pub prune: deadheat_campaign::explore::Prune,
     /// Maximum number of inputs to generate
     #[arg(long = "max-inputs", alias = "most-inputs", value_name = "N", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Exploring inputs")]
@@ -105,7 +105,7 @@ pub struct Searching {
     pub room: u32,
 }
 
-fn order(name: &str) -> Result<deadheat_campaign::explore::Order, String> {
+fn parse_search_order(name: &str) -> Result<deadheat_campaign::explore::Order, String> {
     use deadheat_campaign::explore::Order;
     match name {
         "generational" => Ok(Order::Generational),
@@ -114,7 +114,7 @@ fn order(name: &str) -> Result<deadheat_campaign::explore::Order, String> {
     }
 }
 
-fn prune(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
+fn parse_prune_mode(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
     use deadheat_campaign::explore::Prune;
     match name {
         "off" => Ok(Prune::Off),
@@ -129,7 +129,7 @@ fn prune(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
 pub struct Runs {
     /// How far to search: one detection run and its proofs (quick), every edge between threads (normal), also as many further
     /// runs as show something new (thorough), or every execution (exhaustive, which has no default budget). The default is normal, or thorough with a budget over a minute
-    #[arg(long, value_name = "EFFORT", value_parser = effort(), help_heading = "Search")]
+    #[arg(long, value_name = "EFFORT", value_parser = effort_value_parser(), help_heading = "Search")]
     pub effort: Option<Effort>,
     /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), help_heading = "Search")]
@@ -146,7 +146,7 @@ pub struct Runs {
     )]
     pub walks: Option<u32>,
     /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
-    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model(), help_heading = "Search")]
+    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model_value_parser(), help_heading = "Search")]
     pub memory_model: MemoryModel,
     /// Maximum number of spurious wake-ups, spurious failures and early timeouts in one execution of the exhaustive search.
     /// With 0, no run has a spurious wake-up
@@ -168,7 +168,7 @@ pub struct Runs {
     #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Search")]
     pub seed: u64,
     /// Probability that a random schedule switches threads at a scheduling point, from 0 to 1
-    #[arg(long, value_name = "P", default_value_t = 0.2, value_parser = probability, help_heading = "Search")]
+    #[arg(long, value_name = "P", default_value_t = 0.2, value_parser = parse_probability, help_heading = "Search")]
     pub switch: f64,
     /// Shell command that prepares each run
     #[arg(long, value_name = "CMD", help_heading = "Running the program")]
@@ -253,7 +253,7 @@ pub struct Output {
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Also write the report in another format, as in sarif:deadheat.sarif; may be repeated
-    #[arg(long, value_name = "FORMAT:FILE", value_parser = further_report, help_heading = "Report")]
+    #[arg(long, value_name = "FORMAT:FILE", value_parser = parse_format_and_file, help_heading = "Report")]
     pub also: Vec<(Format, PathBuf)>,
     /// Also list the candidates that were not proven, and why
     #[arg(long, help_heading = "Report")]
@@ -263,19 +263,19 @@ pub struct Output {
     pub verbose: bool,
     // Before `fail_on`, whose parsing removes it from the matches.
     #[command(flatten)]
-    pub fail_on_source: FailOnSource,
+    pub fail_on_source: FailOnOptionOrigin,
     /// The weakest verdict that gives exit status 1: suspected, timing, confident (a scan's default list), real or harmful
-    #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict, help_heading = "Report")]
+    #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = parse_verdict_threshold, help_heading = "Report")]
     pub fail_on: deadheat_campaign::report::exit::Threshold,
     /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
-    #[arg(long, value_name = "N", default_value_t = usual_exit_code(), help_heading = "Report")]
+    #[arg(long, value_name = "N", default_value_t = default_exit_code_for_findings(), help_heading = "Report")]
     pub exit_code: u8,
     /// Print no progress line, and do not announce the first proven bug
     #[arg(short, long, help_heading = "Report")]
     pub quiet: bool,
 }
 
-fn further_report(text: &str) -> Result<(Format, PathBuf), String> {
+fn parse_format_and_file(text: &str) -> Result<(Format, PathBuf), String> {
     match text.split_once(':') {
         Some((format, file)) if !file.is_empty() => Ok((format.parse()?, file.into())),
         _ => Err("write a format and a file, as in sarif:deadheat.sarif".into()),
@@ -303,14 +303,14 @@ impl Output {
 
 /// Where the value of `--fail-on` comes from. It has no option of its own.
 #[derive(Clone, Copy, Debug)]
-pub struct FailOnSource {
+pub struct FailOnOptionOrigin {
     is_command_line: bool,
 }
 
-impl clap::FromArgMatches for FailOnSource {
+impl clap::FromArgMatches for FailOnOptionOrigin {
     fn from_arg_matches(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
         let is_command_line = matches.value_source("fail_on") == Some(clap::parser::ValueSource::CommandLine);
-        Ok(FailOnSource { is_command_line })
+        Ok(FailOnOptionOrigin { is_command_line })
     }
 
     fn update_from_arg_matches(&mut self, matches: &clap::ArgMatches) -> Result<(), clap::Error> {
@@ -319,7 +319,7 @@ impl clap::FromArgMatches for FailOnSource {
     }
 }
 
-impl Args for FailOnSource {
+impl Args for FailOnOptionOrigin {
     fn augment_args(command: clap::Command) -> clap::Command {
         command
     }
@@ -329,35 +329,35 @@ impl Args for FailOnSource {
     }
 }
 
-fn usual_exit_code() -> u8 {
+fn default_exit_code_for_findings() -> u8 {
     let named = crate::cli::tsan_options::value("exitcode").and_then(|code| code.parse().ok());
     named.unwrap_or(deadheat_campaign::report::exit::FOUND)
 }
 
-fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {
+fn parse_verdict_threshold(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {
     name.parse()
 }
 
-/// The efforts by name.
-pub const EFFORTS: [(&str, Effort); 4] = [
+/// The values of `--effort`, which says how far to search, by their names on the command line.
+pub const EFFORT_LEVELS_BY_NAME: [(&str, Effort); 4] = [
     ("quick", Effort::Quick),
     ("normal", Effort::Normal),
     ("thorough", Effort::Thorough),
     ("exhaustive", Effort::Exhaustive),
 ];
 
-fn effort() -> impl clap::builder::TypedValueParser<Value = Effort> {
+fn effort_value_parser() -> impl clap::builder::TypedValueParser<Value = Effort> {
     use clap::builder::TypedValueParser;
     let named = |given: String| {
-        EFFORTS
+        EFFORT_LEVELS_BY_NAME
             .into_iter()
             .find(|(name, _)| *name == given)
             .map_or(Effort::Normal, |(_, effort)| effort)
     };
-    clap::builder::PossibleValuesParser::new(EFFORTS.map(|(name, _)| name)).map(named)
+    clap::builder::PossibleValuesParser::new(EFFORT_LEVELS_BY_NAME.map(|(name, _)| name)).map(named)
 }
 
-fn memory_model() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {
+fn memory_model_value_parser() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {
     use clap::builder::TypedValueParser;
     clap::builder::PossibleValuesParser::new(["sc", "tso", "c11"]).map(|name| match name.as_str() {
         "sc" => MemoryModel::Sc,
@@ -366,7 +366,7 @@ fn memory_model() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {
     })
 }
 
-fn probability(text: &str) -> Result<f64, String> {
+fn parse_probability(text: &str) -> Result<f64, String> {
     match text.parse() {
         Ok(p) if (0.0..=1.0).contains(&p) => Ok(p),
         _ => Err("write a number from 0 to 1".into()),

@@ -1,6 +1,6 @@
 //! The examples and notes at the end of each command's help.
 
-pub const DEADHEAT: &str = "\
+pub const TOP_LEVEL_HELP_EXAMPLES: &str = "\
 Test a cargo, CMake, Meson or Make project, and check a fix:
 
   deadheat test
@@ -16,11 +16,11 @@ Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 deadhe
 could not finish (the findings so far are still reported).";
 
 /// The last lines of deadheat's top-level help, in both its short and its long form.
-pub const NEXT: &str = "\
+pub const TOP_LEVEL_HELP_FOOTER: &str = "\
 `deadheat COMMAND -h` lists the common options, and `--help` all of them.
 `deadheat --version` prints the version.";
 
-pub const HUNT: &str = "\
+pub const HUNT_AFTER_HELP: &str = "\
 Examples:
 
   deadheat hunt -- ./bank 100                 the usual hunt, at most a minute
@@ -41,7 +41,7 @@ The last line gives the result, the number of schedules, and what to do next.
 Verdicts for --fail-on: suspected (unproven), timing (a timing assumption), real (a bug),
 harmful (a bug with which the program fails).";
 
-pub const DETECT: &str = "\
+pub const DETECT_AFTER_HELP: &str = "\
 Examples:
 
   deadheat detect -- ./bank 100               list the candidates of one run
@@ -49,7 +49,7 @@ Examples:
 
 `deadheat confirm` then tries to prove the candidates. `deadheat hunt` does both.";
 
-pub const EXPLORE: &str = "\
+pub const EXPLORE_AFTER_HELP: &str = "\
 Examples:
 
   deadheat explore -- ./server-test 8         generate inputs, starting from this one
@@ -66,7 +66,7 @@ failed assertions and hangs that an input causes are findings too.
 
 The symbolic build is made once, and its time does not count against the budget.";
 
-pub const SELECT: &str = "\
+pub const SELECT_AFTER_HELP: &str = "\
 Examples:
 
   deadheat select --inputs tests.txt -- ./server-test    choose inputs and functions
@@ -82,7 +82,7 @@ kept in the store.
 
 Exit status: 0 done, 2 wrong usage, 3 an input could not be measured.";
 
-pub const CONFIRM: &str = "\
+pub const CONFIRM_AFTER_HELP: &str = "\
 Examples:
 
   deadheat confirm -- ./bank 100              try all stored candidates
@@ -90,7 +90,7 @@ Examples:
 
 Give the same program and arguments as to `deadheat detect`.";
 
-pub const REPORT: &str = "\
+pub const REPORT_AFTER_HELP: &str = "\
 Examples:
 
   deadheat report F1                          one finding in full
@@ -103,7 +103,7 @@ The human format lists every program and input in the store, the latest first. T
 formats hold one program, the latest or that of --program, and name the others in a note.
 With --all, every format has one report of everything, as `deadheat test` writes it.";
 
-pub const BUILD: &str = "\
+pub const BUILD_AFTER_HELP: &str = "\
 Examples:
 
   deadheat build -- make -j4
@@ -122,7 +122,7 @@ compiled again. DEADHEAT_NOTES=1 prints what is changed on each compiler command
 
 Exit status: the command's; 2 wrong usage, 3 a part of deadheat is missing.";
 
-pub const DOCTOR: &str = "\
+pub const DOCTOR_AFTER_HELP: &str = "\
 Prints one line for each requirement:
 
   ok       it is met
@@ -136,7 +136,7 @@ replays it.
 
 Exit status: 0 nothing is missing, 3 something is.";
 
-pub const REPLAY: &str = "\
+pub const REPLAY_AFTER_HELP: &str = "\
 Examples:
 
   deadheat replay F1              repeat the run of finding F1, with the same schedule
@@ -146,7 +146,7 @@ Examples:
 
 Exit status: 0 the run repeated exactly, 3 it did not.";
 
-pub const TABLE: &str = "\
+pub const TABLE_AFTER_HELP: &str = "\
 Examples:
 
   deadheat table programs.txt                     at most a minute for each program
@@ -164,7 +164,7 @@ runs that reproduce a finding. `deadheat report` prints the findings themselves.
 Exit status: 0 no bug proven, 1 a bug proven in some program, 2 wrong usage, 3 a program
 could not be tested or, with --require-complete, nothing was found and a hunt is incomplete.";
 
-pub const SCAN: &str = "\
+pub const SCAN_AFTER_HELP: &str = "\
 Examples:
 
   deadheat scan ./server                          built with deadheat cc or deadheat build
@@ -182,7 +182,7 @@ A scan lists one warning for each variable or field, and only those with evidenc
 Exit status: 0 done, 1 something was found (with --fail-on confident or suspected),
 2 wrong usage, 3 no bitcode could be read.";
 
-pub const COMPLETIONS: &str = "\
+pub const COMPLETIONS_AFTER_HELP: &str = "\
 Examples:
 
   deadheat completions bash > ~/.local/share/bash-completion/completions/deadheat

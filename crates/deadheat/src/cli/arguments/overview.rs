@@ -3,8 +3,8 @@
 use super::help;
 use clap::Command;
 
-const EVERYDAY: [&str; 6] = ["test", "hunt", "report", "replay", "verify", "doctor"];
-const GROUPS: [(&str, &[&str]); 5] = [
+const EVERYDAY_COMMANDS: [&str; 6] = ["test", "hunt", "report", "replay", "verify", "doctor"];
+const OTHER_COMMANDS_BY_HEADING: [(&str, &[&str]); 5] = [
     ("Building", &["build", "cc", "c++", "rustc", "cargo"]),
     ("Suites and CI", &["flaky", "launch", "merge", "bundle"]),
     ("Inputs and static analysis", &["explore", "select", "scan"]),
@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Shell", &["completions"]),
 ];
 
-/// Replaces clap's flat list of commands.
+/// Replaces clap's flat list of subcommands in the top-level help by a list that is grouped under headings.
 pub fn with_groups(root: Command) -> Command {
     let described = |heading: &str, names: &[&str]| {
         let about = |name: &str| Some(root.find_subcommand(name)?.get_about()?.to_string());
@@ -21,11 +21,22 @@ pub fn with_groups(root: Command) -> Command {
             .map(|name| format!("  {name:<13}{}\n", about(name).unwrap_or_default()));
         format!("{heading}:\n{}\n", String::from_iter(lines))
     };
-    let everyday = described("Everyday commands", &EVERYDAY);
-    let named = GROUPS.map(|(heading, names)| format!("  {:<29}{}\n", format!("{heading}:"), names.join(", ")));
-    let short = format!("{everyday}Other commands:\n{}\n{}", named.concat(), help::NEXT);
-    let groups = GROUPS.map(|(heading, names)| described(heading, names)).concat();
-    let long = format!("{everyday}{groups}{}\n\n{}", help::DEADHEAT, help::NEXT);
+    let everyday = described("Everyday commands", &EVERYDAY_COMMANDS);
+    let named = OTHER_COMMANDS_BY_HEADING
+        .map(|(heading, names)| format!("  {:<29}{}\n", format!("{heading}:"), names.join(", ")));
+    let short = format!(
+        "{everyday}Other commands:\n{}\n{}",
+        named.concat(),
+        help::TOP_LEVEL_HELP_FOOTER
+    );
+    let groups = OTHER_COMMANDS_BY_HEADING
+        .map(|(heading, names)| described(heading, names))
+        .concat();
+    let long = format!(
+        "{everyday}{groups}{}\n\n{}",
+        help::TOP_LEVEL_HELP_EXAMPLES,
+        help::TOP_LEVEL_HELP_FOOTER
+    );
     let root = root.help_template("{about}\n\n{usage-heading} {usage}{after-help}");
     root.after_help(short).after_long_help(long)
 }

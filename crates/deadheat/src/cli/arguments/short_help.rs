@@ -4,7 +4,7 @@ use clap::{Arg, ArgMatches, Command};
 use std::ffi::OsString;
 
 /// The options that `-h` lists for each command, by their ids. Commands that are not here have few options.
-const LISTED: [(&str, &str); 14] = [
+const SHORT_HELP_OPTIONS_BY_COMMAND: [(&str, &str); 14] = [
     (
         "test",
         "command filter effort total_budget baseline concurrency_coverage format output jobs",
@@ -27,8 +27,8 @@ const LISTED: [(&str, &str); 14] = [
     ("scan", "all compile_commands entry baseline fail_on format output jobs"),
 ];
 
-/// One line for each option whose own help is longer.
-const SHORTER: [(&str, &str); 28] = [
+/// One-line descriptions that `-h` prints for options whose full help is longer, by the options' ids.
+const SHORT_OPTION_DESCRIPTIONS: [(&str, &str); 28] = [
     ("all", "Report everything"),
     ("baseline", "Accept the findings of a JSON report"),
     ("budget", "Time limit, such as 30s or 5m"),
@@ -63,19 +63,22 @@ const SHORTER: [(&str, &str); 28] = [
 pub fn matches(command: Command, words: Vec<OsString>) -> ArgMatches {
     match command.clone().try_get_matches_from(&words) {
         Err(help) if help.kind() == clap::error::ErrorKind::DisplayHelp && words.iter().any(|word| word == "-h") => {
-            let shortened = shortened(command).mut_subcommands(shortened);
+            let shortened = with_short_help(command).mut_subcommands(with_short_help);
             shortened.get_matches_from(words)
         }
         parsed => parsed.unwrap_or_else(|error| error.exit()),
     }
 }
 
-fn shortened(command: Command) -> Command {
+fn with_short_help(command: Command) -> Command {
     if command.has_subcommands() {
         return command;
     }
     let name = command.get_name().rsplit(' ').next().unwrap_or_default();
-    let listed = LISTED.iter().find(|(known, _)| *known == name).map(|(_, ids)| *ids);
+    let listed = SHORT_HELP_OPTIONS_BY_COMMAND
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, ids)| *ids);
     let notes = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let examples = notes
         .lines()
@@ -85,7 +88,7 @@ fn shortened(command: Command) -> Command {
         let id = option.get_id().as_str();
         let is_listed = listed.is_none_or(|ids| ids.split(' ').any(|known| known == id));
         let own = option.get_help().map(ToString::to_string).unwrap_or_default();
-        let shorter = SHORTER.iter().find(|(known, _)| *known == id);
+        let shorter = SHORT_OPTION_DESCRIPTIONS.iter().find(|(known, _)| *known == id);
         let text = shorter.map_or(own.split([';', '.']).next().unwrap_or_default(), |(_, text)| text);
         let is_hidden = !is_listed || option.is_positional() || option.is_hide_set();
         let takes_values = option.get_action().takes_values();

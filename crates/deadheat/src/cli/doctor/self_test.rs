@@ -21,9 +21,9 @@ int main(void) {
 /// Builds a racy program in this empty directory, proves its race and replays it. Returns what worked, or which step failed.
 pub(super) fn run(directory: &Path) -> Result<String, String> {
     std::fs::write(directory.join("race.c"), RACY_PROGRAM).map_err(|error| error.to_string())?;
-    step(directory, &["cc", "-g", "-O1", "-pthread", "race.c", "-o", "race"], 0)?;
-    step(directory, &["hunt", "--fail-fast", "--", "./race"], exit::FOUND)?;
-    step(directory, &["replay", "F1"], exit::NOTHING)?;
+    run_deadheat_expecting_status(directory, &["cc", "-g", "-O1", "-pthread", "race.c", "-o", "race"], 0)?;
+    run_deadheat_expecting_status(directory, &["hunt", "--fail-fast", "--", "./race"], exit::FOUND)?;
+    run_deadheat_expecting_status(directory, &["replay", "F1"], exit::NOTHING)?;
     Ok("built, proven and replayed".into())
 }
 
@@ -35,7 +35,9 @@ pub(super) fn in_place(directory: &Path) -> Result<String, String> {
     let stage = Stage::new(program, StageOptions::default()).map_err(|error| error.to_string())?;
     stage.serve_at_once();
     Baseline::take(stage.executor(), 1, false).map_err(|error| error.to_string())?;
-    match in_place::obstacle().or((stage.made_in_place() == 0).then_some("a worker could not make the run")) {
+    match in_place::why_worker_reuse_is_unavailable()
+        .or((stage.runs_in_reused_worker() == 0).then_some("a worker could not make the run"))
+    {
         Some(why) => Err(format!(
             "{why}, so each run is forked, and short runs take several times as long"
         )),
@@ -43,7 +45,7 @@ pub(super) fn in_place(directory: &Path) -> Result<String, String> {
     }
 }
 
-fn step(directory: &Path, arguments: &[&str], expected: u8) -> Result<(), String> {
+fn run_deadheat_expecting_status(directory: &Path, arguments: &[&str], expected: u8) -> Result<(), String> {
     let tool = std::env::current_exe().map_err(|error| error.to_string())?;
     let mut command = Command::new(tool);
     command.args(arguments).current_dir(directory).stdin(Stdio::null());

@@ -1,32 +1,33 @@
 //! Configures a Make project, and finds the target that builds and runs its tests.
 
-use super::Built;
-use super::steps::Steps;
+use super::BuiltProject;
+use super::steps::BuildCommandRunner;
 use crate::cli::refusal::Refusal;
 use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
 /// The file names under which `make` looks for a makefile.
-pub(super) const FILES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
+pub(super) const MAKEFILE_NAMES: [&str; 3] = ["GNUmakefile", "makefile", "Makefile"];
 
-/// The file beside the copy that has the hash of the project's makefiles and scripts at the last `deadheat test`.
-const TESTED_SCRIPTS: &str = "tested-scripts";
+/// The name of a file, kept beside the project's private copy, that holds the hash of the project's makefiles and scripts at the last
+/// `deadheat test`.
+const TESTED_BUILD_SCRIPTS_HASH_FILE: &str = "tested-scripts";
 
 /// Configures the private copy of a Make project for testing, and returns the test command.
-pub(super) fn prepare(steps: &Steps<'_>) -> Result<Built, Refusal> {
+pub(super) fn prepare_test_command(steps: &BuildCommandRunner<'_>) -> Result<BuiltProject, Refusal> {
     let noted = steps
         .private
-        .scripts_hash()
-        .and_then(|hash| fs::write(steps.private.beside(TESTED_SCRIPTS), hash));
+        .build_scripts_hash()
+        .and_then(|hash| fs::write(steps.private.path_beside_copy(TESTED_BUILD_SCRIPTS_HASH_FILE), hash));
     noted.map_err(|error| Refusal::Failed(format!("the copy of the project cannot be written: {error}")))?;
-    test_command(steps)
+    make_test_command(steps)
 }
 
-fn test_command(steps: &Steps<'_>) -> Result<Built, Refusal> {
-    let (target, _) = configure(steps)?;
-    Ok(Built::Command {
-        launcher: steps.private.launcher(),
+fn make_test_command(steps: &BuildCommandRunner<'_>) -> Result<BuiltProject, Refusal> {
+    let (target, _) = configure_and_find_test_target(steps)?;
+    Ok(BuiltProject::Command {
+        launcher: steps.private.build_step_command_prefix(),
         words: [
             &["make", "-k", target].map(OsString::from)[..],
             &steps.project.arguments,
@@ -38,23 +39,28 @@ fn test_command(steps: &Steps<'_>) -> Result<Built, Refusal> {
 
 /// Rebuilds a program. Unless the makefile shows a shorter way, this makes the test target, which runs the tests too. After a change of a
 /// makefile or a script, the set of tests may differ, so the test command is returned and nothing is built.
-pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<Option<Built>, Refusal> {
-    if fs::read_to_string(steps.private.beside(TESTED_SCRIPTS)).ok() != steps.private.scripts_hash().ok() {
-        return test_command(steps).map(Some);
+pub(super) fn rebuild_program(steps: &BuildCommandRunner<'_>, program: &Path) -> Result<Option<BuiltProject>, Refusal> {
+    if fs::read_to_string(steps.private.path_beside_copy(TESTED_BUILD_SCRIPTS_HASH_FILE)).ok()
+        != steps.private.build_scripts_hash().ok()
+    {
+        return make_test_command(steps).map(Some);
     }
-    let (target, database) = configure(steps)?;
-    let mut make = steps.command("make")?;
+    let (target, database) = configure_and_find_test_target(steps)?;
+    let mut make = steps.new_build_command("make")?;
     make.arg("-k").args(&steps.project.arguments);
-    match rule(&database, target) {
+    match prerequisites_and_phony_flag(&database, target) {
         // Automake then builds the tests, and runs none.
         _ if database.contains("\ncheck-am:") => make.args([target, "TESTS="]),
         // A target's own variables would change how its prerequisites are built.
-        Some((needs, _)) if !has_variables(&database, target) && is_among(program, needs, &steps.directory) => {
+        Some((needs, _))
+            if !has_target_specific_variables(&database, target)
+                && is_among_prerequisites(program, needs, &steps.directory) =>
+        {
             make.args(needs.split_whitespace().filter(|name| *name != "|"))
         }
         _ => make.arg(target),
     };
-    let result = steps.run(&mut make);
+    let result = steps.run_build_command(&mut make);
     // Another test may fail, or fail to build. The old program was removed with the change.
     if program.exists() {
         Ok(None)
@@ -64,22 +70,22 @@ pub(super) fn rebuild(steps: &Steps<'_>, program: &Path) -> Result<Option<Built>
 }
 
 /// Runs `configure` if there is no makefile yet. Returns the name of the test target, and the output of `make -p`.
-fn configure(steps: &Steps<'_>) -> Result<(&'static str, String), Refusal> {
+fn configure_and_find_test_target(steps: &BuildCommandRunner<'_>) -> Result<(&'static str, String), Refusal> {
     let directory = &steps.directory;
-    if !FILES.iter().any(|name| directory.join(name).is_file()) {
+    if !MAKEFILE_NAMES.iter().any(|name| directory.join(name).is_file()) {
         if !directory.join("configure").exists() {
-            steps.configure(steps.command("autoreconf")?.arg("--install"))?;
+            steps.run_configure_command(steps.new_build_command("autoreconf")?.arg("--install"))?;
         }
-        steps.configure(&mut steps.command(directory.join("configure"))?)?;
+        steps.run_configure_command(&mut steps.new_build_command(directory.join("configure"))?)?;
     }
     // The status says only that this target does not exist. No recipe runs.
-    let mut make = steps.command("make")?;
-    let database = steps.output(
+    let mut make = steps.new_build_command("make")?;
+    let database = steps.capture_stdout(
         make.args(["-pRrq", ":"])
             .args(&steps.project.arguments)
             .env("LC_ALL", "C"),
     )?;
-    let target = test_target(&database).ok_or_else(|| {
+    let target = find_test_target(&database).ok_or_else(|| {
         Refusal::Usage(
             "the makefile has no target `test`, `check` or `tests`. Name the command that builds and runs the tests: \
              deadheat test --command 'make && ./run-tests'"
@@ -90,7 +96,7 @@ fn configure(steps: &Steps<'_>) -> Result<(&'static str, String), Refusal> {
 }
 
 /// The prerequisites of a target, and whether it is phony, according to `database`, the output of `make -p`.
-fn rule<'d>(database: &'d str, target: &str) -> Option<(&'d str, bool)> {
+fn prerequisites_and_phony_flag<'d>(database: &'d str, target: &str) -> Option<(&'d str, bool)> {
     let mut entries = database
         .split("\n\n")
         .filter(|entry| !entry.contains("# Not a target:"));
@@ -102,27 +108,30 @@ fn rule<'d>(database: &'d str, target: &str) -> Option<(&'d str, bool)> {
     })
 }
 
-fn has_variables(database: &str, target: &str) -> bool {
+fn has_target_specific_variables(database: &str, target: &str) -> bool {
     let mut lines = database
         .lines()
         .filter_map(|line| line.strip_prefix(target)?.strip_prefix(':'));
     lines.any(|line| line.contains('='))
 }
 
-fn is_among(program: &Path, prerequisites: &str, directory: &Path) -> bool {
+fn is_among_prerequisites(program: &Path, prerequisites: &str, directory: &Path) -> bool {
     prerequisites
         .split_whitespace()
         .any(|name| directory.join(name) == program)
 }
 
-/// The target that runs the tests.
-fn test_target(database: &str) -> Option<&'static str> {
-    match (rule(database, "test"), rule(database, "check")) {
+/// The make target that runs the tests (`test`, `check` or `tests`), according to `database`, the output of `make -p`.
+fn find_test_target(database: &str) -> Option<&'static str> {
+    match (
+        prerequisites_and_phony_flag(database, "test"),
+        prerequisites_and_phony_flag(database, "check"),
+    ) {
         // `check` may be a linter, and `test` may be only the name of the program.
         (Some((_, true)), Some((needs, _))) if !needs.split(' ').any(|name| name == "test") => Some("test"),
         (_, Some(_)) => Some("check"),
         (Some(_), None) => Some("test"),
-        (None, None) => rule(database, "tests").map(|_| "tests"),
+        (None, None) => prerequisites_and_phony_flag(database, "tests").map(|_| "tests"),
     }
 }
 
@@ -137,7 +146,7 @@ mod tests {
             (format!("check:{phony}\n\ntest: runner{phony}"), Some("test")),
             ("# Not a target:\ntest:\n\ntest.o: test.c".into(), None),
         ] {
-            assert_eq!(super::test_target(&database), target, "{database}");
+            assert_eq!(super::find_test_target(&database), target, "{database}");
         }
     }
 }

@@ -1,16 +1,16 @@
 //! Turns on the build option that enables a project's tests, if the project has no tests by default.
 
-use super::Project;
+use super::SourceProject;
 use crate::cli::refusal::Refusal;
 use regex_lite::Regex;
 
 /// Configures the project again with these pairs of option and value, except for the options that the user has set.
-pub(super) fn enable<'a>(
-    project: &Project,
+pub(super) fn reconfigure_with_test_options<'a>(
+    project: &SourceProject,
     options: impl Iterator<Item = (&'a str, &'a str)>,
     configure: impl Fn(&[String]) -> Result<(), Refusal>,
 ) -> Result<(), Refusal> {
-    let options = options.filter(|(name, _)| !project.is_given(name));
+    let options = options.filter(|(name, _)| !project.has_argument_containing(name));
     let words = Vec::from_iter(options.map(|(name, value)| format!("-D{name}={value}")));
     if words.is_empty() {
         return Ok(());
@@ -23,7 +23,7 @@ pub(super) fn enable<'a>(
 }
 
 /// Whether an option turns all tests on, by its name: `BUILD_TESTING`, `QUEUE_ENABLE_TESTS`, but not `ENABLE_SLOW_TESTS`.
-pub(super) fn enables_tests(option: &str, project: &str) -> bool {
+pub(super) fn is_enable_tests_option(option: &str, project: &str) -> bool {
     let letters = |text: &str| text.to_lowercase().replace(['_', '-'], "");
     let (option, project) = (letters(option), letters(project));
     let pattern = Regex::new("^([a-z0-9]*?)(?:build|enable|with)?(?:unit)?test(?:s|ing)?$");
@@ -43,7 +43,7 @@ mod tests {
             "MY_QUEUE_BUILD_TESTS",
             "queue_enable_unit_tests",
         ] {
-            assert!(super::enables_tests(option, "libmy-queue"), "{option}");
+            assert!(super::is_enable_tests_option(option, "libmy-queue"), "{option}");
         }
         for option in [
             "gtest_build_tests",
@@ -51,7 +51,7 @@ mod tests {
             "BUILD_LATEST",
             "QUEUE_TEST_ONLINE",
         ] {
-            assert!(!super::enables_tests(option, "libmy-queue"), "{option}");
+            assert!(!super::is_enable_tests_option(option, "libmy-queue"), "{option}");
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::cli::sharding::{Request, Share};
 use deadheat_campaign::report::document;
 use deadheat_campaign::report::stats::Stats;
 use deadheat_campaign::report::{Report, Trouble};
-use deadheat_campaign::scan::slices::Files;
+use deadheat_campaign::scan::slices::SlicedScanFiles;
 use deadheat_campaign::scan::{Linked, ReadOptions};
 use deadheat_campaign::shard::job::{Whole, Work};
 use deadheat_campaign::{Hunt, store};
@@ -16,7 +16,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 /// The part of the input files that this process scans as one shard.
-pub(super) struct Slice {
+pub(super) struct ScanShardSlice {
     share: Share,
     begun: Instant,
     /// Whether the slice has no files, because there are more shards than files and no `--core` files.
@@ -28,7 +28,7 @@ pub(super) struct Slice {
 pub(super) fn read(
     scan: &Scan,
     options: &ReadOptions,
-) -> Result<ControlFlow<ExitCode, (Linked, Option<Slice>)>, Refusal> {
+) -> Result<ControlFlow<ExitCode, (Linked, Option<ScanShardSlice>)>, Refusal> {
     let failed = |error: &dyn std::fmt::Display| Refusal::Failed(error.to_string());
     if let Some(missing) = scan.core.iter().find(|path| !path.exists()) {
         return Err(Refusal::Usage(format!(
@@ -37,7 +37,8 @@ pub(super) fn read(
         )));
     }
     let begun = Instant::now();
-    let mut files = Files::list(&scan.inputs, &scan.compile_commands, &scan.core).map_err(|error| failed(&error))?;
+    let mut files = SlicedScanFiles::list_and_partition(&scan.inputs, &scan.compile_commands, &scan.core)
+        .map_err(|error| failed(&error))?;
     if files.core.is_empty() && files.others.is_empty() {
         return Err(failed(&"there is no object or bitcode file in what was named"));
     }
@@ -54,7 +55,7 @@ pub(super) fn read(
             ..Completeness::default()
         },
     };
-    let whole = || Whole::of_files(&files.core, &files.others);
+    let whole = || Whole::from_scan_files(&files.core, &files.others);
     let share = match scan.sharding.begin(Work::Files, whole, &request)? {
         ControlFlow::Continue(share) => share,
         ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
@@ -62,14 +63,15 @@ pub(super) fn read(
     let slice = share.map(|share| {
         files.others = share.part.select(std::mem::take(&mut files.others));
         let is_empty = files.core.is_empty() && files.others.is_empty();
-        Slice { share, begun, is_empty }
+        ScanShardSlice { share, begun, is_empty }
     });
-    let linked = files.read(&scan.compile_commands, options);
+    let linked = files.read_and_link(&scan.compile_commands, options);
     Ok(ControlFlow::Continue((linked.map_err(|error| failed(&error))?, slice)))
 }
 
-impl Slice {
-    /// Stores the reports of the slice's programs as one, or the error that the scan has ended with, and writes the report.
+impl ScanShardSlice {
+    /// Ends this shard of a static scan: combines the reports of its programs into one, stores that or the scan's error for a later merge,
+    /// and prints the report.
     pub fn finish(self, reports: Result<Vec<(String, Report)>, String>, scan: &Scan) -> ExitCode {
         let mut hunt = Hunt::of(Report {
             version: document::VERSION,

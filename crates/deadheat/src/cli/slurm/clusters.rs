@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 /// The value of the last `--clusters` or `-M` among the arguments for `sbatch`.
-pub(super) fn in_arguments(arguments: &[OsString]) -> Option<String> {
+pub(super) fn clusters_from_sbatch_arguments(arguments: &[OsString]) -> Option<String> {
     let mut words = arguments.iter().map(|word| word.to_string_lossy().into_owned());
     let mut clusters = None;
     while let Some(word) = words.next() {
@@ -30,7 +30,11 @@ mod tests {
             ("--cluster-constraint=gpu --mem=1M", None),
         ] {
             let words: Vec<OsString> = arguments.split(' ').map(Into::into).collect();
-            assert_eq!(in_arguments(&words).as_deref(), expected, "{arguments}");
+            assert_eq!(
+                clusters_from_sbatch_arguments(&words).as_deref(),
+                expected,
+                "{arguments}"
+            );
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The runner that cargo's configuration names for test executables.
 //!
-//! A hunt must start the test executable itself. So the runner is run once for each executable, with a stand-in that records the
+//! deadheat must start each test executable itself. So the runner is run once for each executable, with a stand-in that records the
 //! environment, directory and arguments that the runner gives it.
 
 use crate::driver::rust::cargo::{Cargo, before_dashes};
@@ -16,15 +16,18 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// The runner that cargo's configuration names: a command through which cargo starts test executables.
-pub struct Runner {
+pub struct CargoTestRunner {
     program: String,
     arguments: Vec<String>,
 }
 
-impl Runner {
+impl CargoTestRunner {
     /// Finds the configured runner, if any, by asking cargo, which alone knows all its sources of configuration.
     /// A verbose `cargo test --no-run` prints each command that it would run.
-    pub fn configured(cargo: &Cargo, arguments: &[OsString]) -> Result<Option<Runner>, Box<dyn Error>> {
+    pub fn find_configured_runner(
+        cargo: &Cargo,
+        arguments: &[OsString],
+    ) -> Result<Option<CargoTestRunner>, Box<dyn Error>> {
         let mut query: Vec<OsString> = ["--no-run", "--verbose", "--color=never"].map(Into::into).into();
         query.extend(without_output_options(before_dashes(arguments)));
         let output = cargo.command("test", &query, None)?.stdin(Stdio::null()).output()?;
@@ -38,27 +41,27 @@ impl Runner {
         // The executable is followed by the filter, if there is one.
         let is_executable = |word: &String| Path::new(word).starts_with(cargo.target()) && Path::new(word).is_file();
         let runner = &words[..words.iter().rposition(is_executable).unwrap_or(0)];
-        Ok(runner.split_first().map(|(program, arguments)| Runner {
+        Ok(runner.split_first().map(|(program, arguments)| CargoTestRunner {
             program: program.clone(),
             arguments: arguments.to_vec(),
         }))
     }
 
     /// The runner's command line, quoted for a shell.
-    pub fn command(&self) -> String {
+    pub fn quoted_command_line(&self) -> String {
         let words = [&self.program].into_iter().chain(&self.arguments);
         let words: Vec<String> = words.map(|word| shell_word(word.as_bytes())).collect();
         words.join(" ")
     }
 
     /// Whether the runner is just `env`, and so can do nothing but set the environment and the directory.
-    pub fn is_env(&self) -> bool {
+    pub fn is_plain_env_command(&self) -> bool {
         Path::new(&self.program).ends_with("env") && self.arguments.iter().all(|word| word.contains('='))
     }
 
     /// Runs the runner as cargo would for this executable. If it starts the executable, `recorder` runs instead, with
     /// the executable and its arguments.
-    pub fn start(&self, test: &Program, recorder: &[OsString]) -> std::io::Result<()> {
+    pub fn record_how_runner_starts_test(&self, test: &Program, recorder: &[OsString]) -> std::io::Result<()> {
         // It lies beside the executable, because a runner may look for files there.
         let mut builder = tempfile::Builder::new();
         builder.permissions(PermissionsExt::from_mode(0o755));

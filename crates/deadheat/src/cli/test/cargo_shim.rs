@@ -20,8 +20,8 @@ pub const SUBCOMMAND: &str = "in-test-command";
 /// Options that may stand before cargo's subcommand, and take the next word as their value.
 const OPTIONS_WITH_VALUE: [&str; 4] = ["--config", "--color", "-Z", "-C"];
 
-/// Writes the shim into the store and returns its directory, if cargo is installed.
-pub(super) fn install(store: &Path) -> io::Result<Option<PathBuf>> {
+/// Writes a `cargo` shim script into the store directory, and returns the directory to put on `PATH`. `None` if cargo is not installed.
+pub(super) fn install_cargo_shim(store: &Path) -> io::Result<Option<PathBuf>> {
     let directory = std::path::absolute(store)?.join("programs/bin");
     let path = std::env::var_os("PATH").unwrap_or_default();
     let others = std::env::split_paths(&path).filter(|other| *other != directory);
@@ -57,7 +57,7 @@ pub(super) fn install(store: &Path) -> io::Result<Option<PathBuf>> {
 }
 
 /// Cargo's subcommand and its other arguments, if it starts programs that deadheat can build.
-fn instrumented(arguments: &[OsString]) -> Option<(&'static str, Vec<OsString>)> {
+fn subcommand_to_instrument(arguments: &[OsString]) -> Option<(&'static str, Vec<OsString>)> {
     let mut at = 0;
     while let Some(option) = arguments.get(at)?.to_str().filter(|word| word.starts_with('-')) {
         at += 1 + usize::from(OPTIONS_WITH_VALUE.contains(&option));
@@ -71,9 +71,10 @@ fn instrumented(arguments: &[OsString]) -> Option<(&'static str, Vec<OsString>)>
     Some((name, [&arguments[..at], &arguments[at + length..]].concat()))
 }
 
-/// Runs cargo for a test command.
+/// Runs cargo when a test command calls the `cargo` shim: with instrumentation for `test`, `run` and `nextest run`, and unchanged
+/// otherwise.
 pub fn run(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
-    let Some((name, mut arguments)) = instrumented(arguments) else {
+    let Some((name, mut arguments)) = subcommand_to_instrument(arguments) else {
         let mut native = Command::new(crate::driver::rust::cargo::program());
         native.args(arguments);
         return finished(native);
@@ -107,7 +108,7 @@ mod tests {
             ("run test", "run", "test"),
             ("nextest run -j2", "nextest run", "-j2"),
         ] {
-            assert_eq!(instrumented(&words(line)), Some((name, words(rest))));
+            assert_eq!(subcommand_to_instrument(&words(line)), Some((name, words(rest))));
         }
         for line in [
             "",
@@ -117,7 +118,7 @@ mod tests {
             "test --doc",
             "nextest list",
         ] {
-            assert_eq!(instrumented(&words(line)), None, "{line}");
+            assert_eq!(subcommand_to_instrument(&words(line)), None, "{line}");
         }
     }
 }

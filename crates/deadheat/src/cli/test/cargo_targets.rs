@@ -3,7 +3,7 @@
 //! Only cargo knows the directory, environment and arguments of each, so `cargo test` is run with a runner that records
 //! its command and starts nothing.
 
-use super::cargo_runner::Runner;
+use super::cargo_runner::CargoTestRunner;
 use super::{Place, doc_tests};
 use crate::cli::cargo::{build_tests, finished, of_cargo};
 use crate::cli::refusal::Refusal;
@@ -11,8 +11,8 @@ use crate::driver::rust::cargo::{self, Cargo, before_dashes, chooses_tests, name
 use clap::Args;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::report::notice::SuiteNotice;
-use deadheat_campaign::suite::discovery::Discovery;
-use deadheat_campaign::suite::test_case::Test;
+use deadheat_campaign::suite::discovery::TestDiscovery;
+use deadheat_campaign::suite::test_case::SuiteTest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -22,7 +22,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The runner's name as a command of `cargo deadheat`.
+/// The hidden subcommand of `cargo deadheat` that cargo uses as its test runner. It records each test's command instead of running it.
 pub const RUNNER: &str = "record-test";
 
 /// The options of `cargo test` that `deadheat test` accepts. `cargo deadheat test` accepts all of them.
@@ -63,7 +63,7 @@ pub struct Selection {
 
 impl Selection {
     /// As arguments for cargo.
-    pub fn words(&self) -> Vec<OsString> {
+    pub fn cargo_arguments(&self) -> Vec<OsString> {
         let flags = [
             ("--workspace", self.workspace),
             ("--lib", self.lib),
@@ -88,7 +88,7 @@ impl Selection {
 
 /// One command that cargo would have run.
 #[derive(Serialize, Deserialize)]
-struct Recorded {
+struct RecordedTestCommand {
     package: String,
     file: OsString,
     arguments: Vec<OsString>,
@@ -96,14 +96,15 @@ struct Recorded {
     environment: Vec<(OsString, OsString)>,
 }
 
-/// The runner. Its arguments are the log file, the executable and the executable's arguments.
+/// Acts as cargo's test runner: appends the test's command to a log file instead of running it. The arguments are the log file, the
+/// executable and the executable's arguments.
 pub fn record(arguments: &[OsString]) -> ExitCode {
     let append = || -> Result<(), Box<dyn Error>> {
         let [log, name, arguments @ ..] = arguments else {
             return Err(format!("`{RUNNER}` is an internal command of `cargo deadheat test`").into());
         };
         let program = Program::find(name, arguments.to_vec())?;
-        let line = serde_json::to_string(&Recorded {
+        let line = serde_json::to_string(&RecordedTestCommand {
             package: std::env::var("CARGO_PKG_NAME").unwrap_or_default(),
             file: program.file.into(),
             arguments: program.args,
@@ -115,40 +116,47 @@ pub fn record(arguments: &[OsString]) -> ExitCode {
     append().map_or_else(|error| crate::cli::refusal::failed(&error), |()| ExitCode::SUCCESS)
 }
 
-/// Builds the tests of the workspace around `directory` and adds them. Documentation tests run if `is_wanted` says so. Continues
-/// with the workspace's store, or breaks with cargo's status if it failed or was only asked to build.
-pub fn discover(
+/// Builds the tests of the workspace around `directory` and adds them to `discovery`. Documentation tests run if `is_wanted` says so.
+/// Returns `Continue` with the workspace's directory for findings, or `Break` with cargo's status if it failed or was only asked to build.
+pub fn discover_workspace_tests(
     directory: &Path,
     arguments: &[OsString],
-    discovery: &mut Discovery,
-    is_wanted: &dyn Fn(&Test) -> bool,
+    discovery: &mut TestDiscovery,
+    is_wanted: &dyn Fn(&SuiteTest) -> bool,
 ) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
     if names(before_dashes(arguments), "--doc") {
         let why = "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it";
         return Err(Refusal::Failed(why.into()));
     }
-    in_copy(directory, arguments, |cargo, arguments| {
-        let programs = match list(cargo, arguments, discovery)? {
+    build_in_workspace_copy(directory, arguments, |cargo, arguments| {
+        let programs = match build_and_list_executables(cargo, arguments, discovery)? {
             ControlFlow::Continue(programs) => programs,
             ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
         };
         for (package, program) in programs {
-            discovery.add_cargo_target(target_name(&package, &program.file), program);
+            discovery.add_cargo_target(test_target_display_name(&package, &program.file), program);
         }
-        let documentation = Test::new(doc_tests::NAME, Program::find(cargo::program().as_ref(), Vec::new())?);
+        let documentation = SuiteTest::new(
+            doc_tests::DOC_TESTS_REPORT_NAME,
+            Program::find(cargo::program().as_ref(), Vec::new())?,
+        );
         if !chooses_tests(arguments)
             && is_wanted(&documentation)
-            && let Some(output) = doc_tests::run(cargo, arguments)?
+            && let Some(output) = doc_tests::run_natively(cargo, arguments)?
         {
             let end = End::Exit(output.status.code().unwrap_or(1));
-            discovery.add_if_failed(documentation, end, String::from_utf8_lossy(&output.stdout).into_owned());
+            discovery.add_test_if_native_run_failed(
+                documentation,
+                end,
+                String::from_utf8_lossy(&output.stdout).into_owned(),
+            );
         }
         Ok(ControlFlow::Continue(cargo.store()))
     })
 }
 
 /// Calls `build` with a cargo that builds a copy of the workspace around `directory`, and with the arguments for that copy.
-fn in_copy<T>(
+fn build_in_workspace_copy<T>(
     directory: &Path,
     arguments: &[OsString],
     build: impl FnOnce(&Cargo, &[OsString]) -> Result<T, Box<dyn Error>>,
@@ -170,28 +178,29 @@ fn in_copy<T>(
 }
 
 /// The file in a store that has the directory and the arguments of its last cargo suite.
-const BUILD: &str = "cargo-build.json";
+const LAST_CARGO_BUILD_FILE: &str = "cargo-build.json";
 
-/// Keeps what `verify` needs to build a suite again, if that is one cargo workspace.
-pub fn remember_build(places: &[Place], store: &Path) {
+/// Saves the directory and cargo arguments of a suite in its store, so that `deadheat verify` can build it again. Only for a suite that is
+/// one cargo workspace.
+pub fn save_cargo_build_arguments(places: &[Place], store: &Path) {
     // Without the file, `verify` says if the program is unchanged.
     let _ = match places {
         [Place::Cargo(directory, arguments)] => std::fs::create_dir_all(store).and_then(|()| {
             let build = (directory.as_os_str(), before_dashes(arguments));
-            std::fs::write(store.join(BUILD), serde_json::to_vec(&build)?)
+            std::fs::write(store.join(LAST_CARGO_BUILD_FILE), serde_json::to_vec(&build)?)
         }),
-        _ => std::fs::remove_file(store.join(BUILD)),
+        _ => std::fs::remove_file(store.join(LAST_CARGO_BUILD_FILE)),
     };
 }
 
-/// Builds a program again if it is a test of the store's last cargo suite, and returns its path. That changes with the
+/// Builds a program again if it is a test of the store's last cargo suite. Returns its new path if that has changed, as it does with the
 /// package's dependencies.
-pub fn rebuild(store: &Path, program: &Path) -> Result<Option<PathBuf>, Refusal> {
-    let build = std::fs::read(store.join(BUILD)).unwrap_or_default();
+pub fn rebuild_cargo_test(store: &Path, program: &Path) -> Result<Option<PathBuf>, Refusal> {
+    let build = std::fs::read(store.join(LAST_CARGO_BUILD_FILE)).unwrap_or_default();
     let Ok((directory, arguments)) = serde_json::from_slice::<(OsString, Vec<OsString>)>(&build) else {
         return Ok(None);
     };
-    in_copy(directory.as_ref(), &arguments, |cargo, arguments| {
+    build_in_workspace_copy(directory.as_ref(), &arguments, |cargo, arguments| {
         let name = crate_name(program);
         let is_built = cargo
             .target()
@@ -211,7 +220,9 @@ pub fn rebuild(store: &Path, program: &Path) -> Result<Option<PathBuf>, Refusal>
         });
         let selection = BTreeSet::from_iter(selection.filter(|_| !chooses_tests(arguments)));
         let arguments = Vec::from_iter(arguments.iter().cloned().chain(selection.into_iter().map(Into::into)));
-        let ControlFlow::Continue(built) = list(cargo, &arguments, &mut Discovery::default())? else {
+        let ControlFlow::Continue(built) =
+            build_and_list_executables(cargo, &arguments, &mut TestDiscovery::default())?
+        else {
             return Err("cargo could not build the test, so nothing was verified".into());
         };
         let alike = Vec::from_iter(
@@ -233,14 +244,15 @@ pub fn rebuild(store: &Path, program: &Path) -> Result<Option<PathBuf>, Refusal>
 }
 
 /// The test executables of a workspace, each with the name of its package.
-type Executables = Vec<(String, Program)>;
+type CargoTestExecutables = Vec<(String, Program)>;
 
-/// Builds the test executables. Breaks with cargo's status if it failed or was only asked to build.
-fn list(
+/// Builds the test executables, and returns the command with which cargo would run each. Returns `Break` with cargo's status if it failed
+/// or was only asked to build.
+fn build_and_list_executables(
     cargo: &Cargo,
     arguments: &[OsString],
-    discovery: &mut Discovery,
-) -> Result<ControlFlow<ExitCode, Executables>, Box<dyn Error>> {
+    discovery: &mut TestDiscovery,
+) -> Result<ControlFlow<ExitCode, CargoTestExecutables>, Box<dyn Error>> {
     let for_tests = match build_tests(cargo, arguments.to_vec())? {
         ControlFlow::Continue(arguments) => arguments,
         ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
@@ -254,23 +266,23 @@ fn list(
     if status != ExitCode::SUCCESS || names(before_dashes(arguments), "--no-run") {
         return Ok(ControlFlow::Break(of_cargo(status)));
     }
-    let mut programs = take_recorded(log.path())?;
-    if let Some(runner) = Runner::configured(cargo, &for_tests)? {
+    let mut programs = take_recorded_commands(log.path())?;
+    if let Some(runner) = CargoTestRunner::find_configured_runner(cargo, &for_tests)? {
         for (_, program) in &mut programs {
-            *program = as_started_by(&runner, program.clone(), &words, log.path())?;
+            *program = command_started_by_runner(&runner, program.clone(), &words, log.path())?;
         }
-        if !runner.is_env() {
-            discovery.note(SuiteNotice::CargoRunner(runner.command()).into());
+        if !runner.is_plain_env_command() {
+            discovery.add_notice(SuiteNotice::CargoRunner(runner.quoted_command_line()).into());
         }
     }
     Ok(ControlFlow::Continue(programs))
 }
 
-/// Empties the log, and returns its commands with their packages.
-fn take_recorded(log: &Path) -> Result<Executables, Box<dyn Error>> {
+/// Reads the test commands that were recorded in the log file, each with its package, and empties the log.
+fn take_recorded_commands(log: &Path) -> Result<CargoTestExecutables, Box<dyn Error>> {
     let mut commands = Vec::new();
     for line in std::fs::read_to_string(log)?.lines() {
-        let recorded: Recorded = serde_json::from_str(line)?;
+        let recorded: RecordedTestCommand = serde_json::from_str(line)?;
         let program = Program {
             file: recorded.file.clone().into(),
             name: recorded.file,
@@ -286,15 +298,23 @@ fn take_recorded(log: &Path) -> Result<Executables, Box<dyn Error>> {
     Ok(commands)
 }
 
-/// The command that the user's runner makes of cargo's.
-fn as_started_by(runner: &Runner, test: Program, recorder: &[OsString], log: &Path) -> Result<Program, Box<dyn Error>> {
+/// The command, with its arguments and environment, that the user's configured cargo runner starts for this test executable.
+fn command_started_by_runner(
+    runner: &CargoTestRunner,
+    test: Program,
+    recorder: &[OsString],
+    log: &Path,
+) -> Result<Program, Box<dyn Error>> {
     let refusal = |why: String| {
-        let (runner, variable) = (runner.command(), "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER");
+        let (runner, variable) = (
+            runner.quoted_command_line(),
+            "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
+        );
         format!("cargo's runner `{runner}` {why}. To test without it, set {variable}=env")
     };
-    let started = runner.start(&test, recorder);
+    let started = runner.record_how_runner_starts_test(&test, recorder);
     started.map_err(|error| refusal(format!("cannot be started: {error}")))?;
-    let first = take_recorded(log)?.into_iter().next();
+    let first = take_recorded_commands(log)?.into_iter().next();
     let (_, mut program) = first.ok_or_else(|| refusal(format!("did not start {}", test.file.display())))?;
     // The stand-in is a shell script, and a shell may drop a variable such as `CARGO_BIN_EXE_my-tool`.
     let is_dropped = |name: &OsString| {
@@ -309,7 +329,7 @@ fn as_started_by(runner: &Runner, test: Program, recorder: &[OsString], log: &Pa
     Ok(program)
 }
 
-/// The name of an executable without cargo's hash.
+/// The crate name of a test executable: its file name without the hash that cargo appends.
 fn crate_name(executable: &Path) -> String {
     let file = executable.file_name().unwrap_or_default().to_string_lossy();
     let is_hash = |(_, hash): &(&str, &str)| hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -319,8 +339,9 @@ fn crate_name(executable: &Path) -> String {
         .into()
 }
 
-/// `PACKAGE` for a package's own crate and `PACKAGE::TARGET` for its other targets, as in cargo-nextest.
-fn target_name(package: &str, executable: &Path) -> String {
+/// The name of a test executable in reports: `PACKAGE` for a package's own crate and `PACKAGE::TARGET` for its other targets, as in
+/// cargo-nextest.
+fn test_target_display_name(package: &str, executable: &Path) -> String {
     match crate_name(executable) {
         name if name == package.replace('-', "_") => package.into(),
         name => format!("{package}::{name}"),

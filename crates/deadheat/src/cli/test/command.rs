@@ -1,15 +1,15 @@
 //! Finds tests by actually running a command: the one given with `--command`, or the test scripts of a build system.
 
-use super::{Place, Prepared, TestOptions, cargo_shim, settings};
-use crate::cli::project::Built;
+use super::{Place, ResolvedSuiteOptions, TestOptions, cargo_shim, settings_for_test};
+use crate::cli::project::BuiltProject;
 use crate::cli::refusal::Refusal;
 use crate::driver::private_build;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::Format;
-use deadheat_campaign::session::test_suite::DEFAULT_LIMIT;
-use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};
-use deadheat_campaign::suite::test_case::Test;
+use deadheat_campaign::session::test_suite::DEFAULT_RUN_TIMEOUT;
+use deadheat_campaign::suite::discovery::{ScriptTestSettings, TestCommand, TestDiscovery};
+use deadheat_campaign::suite::test_case::SuiteTest;
 use deadheat_campaign::{HuntError, Options, store};
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -17,23 +17,23 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering::Relaxed;
 
-const SCRIPT_HOST: &str = include_str!("script_host.c");
-const REBUILD: &str = ".
+const SCRIPT_LAUNCHER_C_SOURCE: &str = include_str!("script_host.c");
+const ADVICE_TO_REBUILD: &str = ".
   Remove the earlier build, and let the command build again: make clean && deadheat test --command 'make check'
   If the harness caches results, make it run the tests again";
 
-const NAME_COMMAND: &str = ".
+const ADVICE_TO_PASS_COMMAND: &str = ".
   If another command runs the tests, name it with --command. That builds in your own directory";
 
 /// Turns the shell command given with `--command` into a `Place` (a source of tests), with deadheat's compilers in its environment.
-pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
+pub(super) fn test_source_for_command(command: &OsStr) -> Result<Place, Refusal> {
     let name = command.to_string_lossy().trim().to_owned();
     if name.is_empty() {
         return Err(Refusal::Usage(
             "--command is empty; name the command that runs the tests".into(),
         ));
     }
-    let mut shell = program("/bin/sh".as_ref(), &["-c".into(), command.into()])?;
+    let mut shell = program_with_full_env("/bin/sh".as_ref(), &["-c".into(), command.into()])?;
     // A harness often builds its tests first. A compiler of deadheat's that the user has named may have options.
     let is_ours = |name: &str| name != "PATH" && std::env::var(name).is_ok_and(|value| value.contains("deadheat"));
     for (name, value) in crate::driver::build_variables()
@@ -46,14 +46,15 @@ pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
     Ok(Place::Command(name, shell))
 }
 
-/// The `Place` (source of tests) for a test command that deadheat has chosen for a project's private build. The `launcher` starts it.
-pub(super) fn in_private_build(
+/// The `Place` (source of tests) for a test command that deadheat has chosen for a private build, the copy of a project that deadheat
+/// builds itself. `launcher` starts the command.
+pub(super) fn test_source_in_private_build(
     launcher: &[OsString],
     words: &[OsString],
     directory: PathBuf,
 ) -> Result<Place, Refusal> {
     let quoted = words.iter().map(|word| shell_word(word.as_encoded_bytes()));
-    let mut place = place(Vec::from_iter(quoted).join(" ").as_ref())?;
+    let mut place = test_source_for_command(Vec::from_iter(quoted).join(" ").as_ref())?;
     if let Place::Command(_, command) = &mut place {
         (command.file, command.name) = (launcher[0].clone().into(), launcher[0].clone());
         (command.args, command.directory) = ([&launcher[1..], words].concat(), directory);
@@ -61,9 +62,10 @@ pub(super) fn in_private_build(
     Ok(place)
 }
 
-/// Runs the test command of a private build once, and returns the tests that it has started. Its output goes to standard error.
-pub fn tests_of(built: Built, store: &Path, options: &Options) -> Result<Vec<Test>, Refusal> {
-    let Built::Command {
+/// Runs the test command of a private build (deadheat's own copy of the project) once, and returns the tests that the command has started.
+/// The command's output goes to standard error.
+pub fn run_and_list_tests(built: BuiltProject, store: &Path, options: &Options) -> Result<Vec<SuiteTest>, Refusal> {
+    let BuiltProject::Command {
         launcher,
         words,
         directory,
@@ -71,7 +73,7 @@ pub fn tests_of(built: Built, store: &Path, options: &Options) -> Result<Vec<Tes
     else {
         return Ok(Vec::new());
     };
-    let Place::Command(name, program) = in_private_build(&launcher, &words, directory)? else {
+    let Place::Command(name, program) = test_source_in_private_build(&launcher, &words, directory)? else {
         return Ok(Vec::new());
     };
     let command = TestCommand {
@@ -79,35 +81,35 @@ pub fn tests_of(built: Built, store: &Path, options: &Options) -> Result<Vec<Tes
         program,
         streams: [Stdio::null(), io::stderr().into(), Stdio::inherit()],
         is_launched: false,
-        limit: options.limit.unwrap_or(DEFAULT_LIMIT),
+        limit: options.limit.unwrap_or(DEFAULT_RUN_TIMEOUT),
     };
-    let mut discovery = Discovery::default();
+    let mut discovery = TestDiscovery::default();
     discovery
-        .add_command(command, store, &|| options.interrupted.load(Relaxed))
-        .map_err(not_recorded)?;
+        .run_and_add_command(command, store, &|| options.interrupted.load(Relaxed))
+        .map_err(command_recording_error)?;
     Ok(discovery.finish().tests)
 }
 
-/// A command with this process's whole environment, since it may build with deadheat too.
-pub(super) fn program(name: &OsStr, arguments: &[OsString]) -> Result<Program, Refusal> {
+/// Finds the program `name` and gives it this process's whole environment, since the program may itself build with deadheat.
+pub(super) fn program_with_full_env(name: &OsStr, arguments: &[OsString]) -> Result<Program, Refusal> {
     let mut program = Program::find(name, arguments.to_vec()).map_err(HuntError::from)?;
     program.environment = std::env::vars_os().collect();
     Ok(program)
 }
 
-pub(super) fn not_recorded(error: io::Error) -> Refusal {
+pub(super) fn command_recording_error(error: io::Error) -> Refusal {
     Refusal::Failed(format!("the test command cannot be run or recorded: {error}"))
 }
 
 impl TestOptions {
     /// Runs the user's test command, and adds the tests that it starts to `discovery`. The command's output goes to standard error if a
     /// machine-readable report goes to standard output.
-    pub(super) fn add_command(
+    pub(super) fn discover_tests_of_command(
         &self,
         name: &str,
         shell: &Program,
-        discovery: &mut Discovery,
-        prepared: &Prepared,
+        discovery: &mut TestDiscovery,
+        prepared: &ResolvedSuiteOptions,
     ) -> Result<(), Refusal> {
         let options = &prepared.options;
         let is_reserved = self.output.format != Format::Human && self.output.output.is_none();
@@ -118,7 +120,7 @@ impl TestOptions {
         };
         let store = self.runs.store.clone().unwrap_or_else(|| store::DIRECTORY.into());
         let mut program = shell.clone();
-        if let Some(shim) = cargo_shim::install(&store).map_err(not_recorded)?
+        if let Some(shim) = cargo_shim::install_cargo_shim(&store).map_err(command_recording_error)?
             && let Some((_, path)) = program.environment.iter_mut().find(|(name, _)| name == "PATH")
         {
             *path = [shim.as_os_str(), path].join(OsStr::new(":"));
@@ -128,14 +130,16 @@ impl TestOptions {
             program,
             streams: [Stdio::inherit(), stdout, Stdio::inherit()],
             is_launched: false,
-            limit: prepared.longest_limit(),
+            limit: prepared.longest_run_timeout(),
         };
-        let added = discovery.add_command(command, &store, &|| options.interrupted.load(Relaxed));
-        let (failure, advice) = match added.map_err(not_recorded)? {
+        let added = discovery.run_and_add_command(command, &store, &|| options.interrupted.load(Relaxed));
+        let (failure, advice) = match added.map_err(command_recording_error)? {
             _ if options.interrupted.load(Relaxed) => return Err(HuntError::Interrupted.into()),
             (_, true) => return Ok(()),
-            (End::Exit(0), _) if private_build::original(&shell.directory).is_some() => ("", NAME_COMMAND),
-            (End::Exit(0), _) => ("", REBUILD),
+            (End::Exit(0), _) if private_build::original_path_of_copy(&shell.directory).is_some() => {
+                ("", ADVICE_TO_PASS_COMMAND)
+            }
+            (End::Exit(0), _) => ("", ADVICE_TO_REBUILD),
             _ => ("failed, and ", ""),
         };
         Err(Refusal::Failed(format!(
@@ -144,38 +148,43 @@ impl TestOptions {
     }
 
     /// Runs the selected tests that are scripts or have a wrapper, to discover the programs that they start.
-    pub(super) fn add_scripts(
+    pub(super) fn discover_tests_in_scripts(
         &self,
-        discovery: &mut Discovery,
+        discovery: &mut TestDiscovery,
         store: &Path,
         project: &[PathBuf],
-        prepared: &Prepared,
+        prepared: &ResolvedSuiteOptions,
     ) -> Result<(), Refusal> {
-        let host = self.hunts_whole_scripts.then(|| script_host(store)).transpose();
+        let host = self
+            .hunts_whole_scripts
+            .then(|| compile_script_launcher(store))
+            .transpose();
         let host =
             host.map_err(|error| Refusal::Failed(format!("the program that starts scripts cannot be built: {error}")))?;
-        let scripts = Scripts {
-            is_selected: &|test: &Test| self.selects(test) && !settings(test, prepared, self.completeness).skip,
+        let scripts = ScriptTestSettings {
+            is_selected: &|test: &SuiteTest| {
+                self.passes_name_and_label_filters(test) && !settings_for_test(test, prepared, self.completeness).skip
+            },
             host: host.as_deref(),
             store,
             project,
-            limit: &|test: &Test| {
-                settings(test, prepared, self.completeness)
+            limit: &|test: &SuiteTest| {
+                settings_for_test(test, prepared, self.completeness)
                     .limit
-                    .unwrap_or(DEFAULT_LIMIT)
+                    .unwrap_or(DEFAULT_RUN_TIMEOUT)
             },
             must_stop: &|| prepared.options.interrupted.load(Relaxed),
         };
-        discovery.add_scripts(&scripts).map_err(not_recorded)
+        discovery.expand_script_tests(&scripts).map_err(command_recording_error)
     }
 }
 
 /// Builds the helper program that starts a script under deadheat's control. The program stays in the store, for replays.
-fn script_host(store: &Path) -> io::Result<PathBuf> {
+fn compile_script_launcher(store: &Path) -> io::Result<PathBuf> {
     let directory = std::path::absolute(store)?.join("programs");
     std::fs::create_dir_all(&directory)?;
     let draft = tempfile::tempdir_in(&directory)?;
-    std::fs::write(draft.path().join("script_host.c"), SCRIPT_HOST)?;
+    std::fs::write(draft.path().join("script_host.c"), SCRIPT_LAUNCHER_C_SOURCE)?;
     let mut compiler = Command::new(std::env::current_exe()?);
     compiler.args([
         "cc",

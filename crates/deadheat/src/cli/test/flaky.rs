@@ -1,14 +1,15 @@
-//! `deadheat flaky`: what the failure of one test depends on.
+//! `deadheat flaky`: finds out whether the intermittent failure of one test depends on the schedule, stalls, random numbers or the time of
+//! day.
 
-use super::{Place, Test, cargo_targets, places, recognised};
-use crate::cli::project::Kind;
+use super::{Place, Test, cargo_targets, recognised, test_sources_from_arguments};
+use crate::cli::project::ProjectBuildSystem;
 use crate::cli::refusal::Refusal;
 use crate::cli::{duration, output};
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::report::{Format, exit, format};
-use deadheat_campaign::session::flaky::{self, Question};
+use deadheat_campaign::session::flaky::{self, FlakyDiagnosisSettings};
 use deadheat_campaign::store::DIRECTORY;
-use deadheat_campaign::suite::discovery::Discovery;
+use deadheat_campaign::suite::discovery::TestDiscovery;
 use deadheat_campaign::suite::test_case;
 use regex_lite::Regex;
 use std::ffi::OsString;
@@ -18,8 +19,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The end of the help.
-pub const EXAMPLES: &str = "\
+/// The examples and exit statuses printed at the end of `deadheat flaky --help`.
+pub const HELP_EXAMPLES: &str = "\
 Examples:
 
   deadheat flaky --filter 'Worker.RunsEveryJob'         one test, as deadheat test selects it
@@ -33,8 +34,8 @@ numbers and the time of day. It says which of them the failure depends on, and h
 Exit status: 0 not reproduced, 1 a failure was reproduced (with --message: one that matches),
 2 wrong usage, 3 the test could not be run.";
 
-/// The tests that an error lists.
-const MAX_NAMES: usize = 5;
+/// The maximum number of test names listed in the error that says that more than one test is selected.
+const MAX_TEST_NAMES_IN_ERROR: usize = 5;
 
 /// Arguments of `deadheat flaky`.
 #[derive(Debug, Args)]
@@ -78,11 +79,11 @@ pub struct Flaky {
 
 /// `deadheat flaky`.
 pub fn flaky(arguments: Flaky) -> ExitCode {
-    run(arguments).unwrap_or_else(|refusal| refusal.exit())
+    diagnose_flaky_test(arguments).unwrap_or_else(|refusal| refusal.exit())
 }
 
 /// The `deadheat test` that selects the same test.
-fn as_test(arguments: Flaky) -> Result<Test, Refusal> {
+fn equivalent_test_arguments(arguments: Flaky) -> Result<Test, Refusal> {
     let nothing_given = Test::augment_args(clap::Command::new("flaky")).get_matches_from(["flaky"]);
     let mut test = Test::from_arg_matches(&nothing_given).map_err(|error| Refusal::Failed(error.to_string()))?;
     (test.paths, test.cargo, test.arguments) = (Vec::from_iter(arguments.path), arguments.cargo, arguments.arguments);
@@ -93,8 +94,11 @@ fn as_test(arguments: Flaky) -> Result<Test, Refusal> {
     Ok(test)
 }
 
-fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Result<test_case::Test, Refusal> {
-    let is_exact = |test: &test_case::Test| {
+fn require_single_test(
+    mut selected: Vec<test_case::SuiteTest>,
+    filter: Option<&Regex>,
+) -> Result<test_case::SuiteTest, Refusal> {
+    let is_exact = |test: &test_case::SuiteTest| {
         filter.is_some_and(|filter| {
             filter
                 .find(&test.name)
@@ -105,8 +109,12 @@ fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Resul
         selected.retain(is_exact);
     }
     if selected.len() > 1 {
-        let names = Vec::from_iter(selected.iter().take(MAX_NAMES).map(|test| &*test.name)).join(", ");
-        let more = if selected.len() > MAX_NAMES { ", ..." } else { "" };
+        let names = Vec::from_iter(selected.iter().take(MAX_TEST_NAMES_IN_ERROR).map(|test| &*test.name)).join(", ");
+        let more = if selected.len() > MAX_TEST_NAMES_IN_ERROR {
+            ", ..."
+        } else {
+            ""
+        };
         return Err(Refusal::Usage(format!(
             "{} tests are selected ({names}{more}); choose one with --filter",
             selected.len()
@@ -125,20 +133,20 @@ fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Resul
     }
 }
 
-fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
-    let question = Question {
+fn diagnose_flaky_test(arguments: Flaky) -> Result<ExitCode, Refusal> {
+    let question = FlakyDiagnosisSettings {
         message: arguments.message.clone(),
         native_runs: arguments.native_runs,
         budget: arguments.budget,
     };
-    let mut test = as_test(arguments)?;
+    let mut test = equivalent_test_arguments(arguments)?;
     let command = match test.arguments.split_first().filter(|_| test.paths.is_empty()) {
         Some((name, rest)) => Some(crate::cli::python::find(name, rest.to_vec()).map_err(Refusal::Failed)?),
         None => None,
     };
-    let project = recognised::project(&test).filter(|_| command.is_none());
+    let project = recognised::project_to_build(&test).filter(|_| command.is_none());
     let (prepared, place) = match &project {
-        Some(project) if project.kind == Kind::Make => {
+        Some(project) if project.kind == ProjectBuildSystem::Make => {
             return Err(Refusal::Usage(
                 "a makefile does not list its tests; build them with `deadheat build -- make check`, and name the test's \
                  command: deadheat flaky -- PROGRAM ARGS"
@@ -146,38 +154,47 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
             ));
         }
         Some(project) => {
-            let prepared = test.options.prepare(&[project.source().into()])?;
-            let place = test.options.build(project, &prepared, false)?;
+            let prepared = test
+                .options
+                .resolve_options_and_config(&[project.source_directory().into()])?;
+            let place = test.options.build_project(project, &prepared, false)?;
             (prepared, place)
         }
         None => {
             let place = match &command {
                 Some(program) => Place::Executable(program.clone()),
-                None => places(&test)?.remove(0),
+                None => test_sources_from_arguments(&test)?.remove(0),
             };
-            (test.options.prepare(&place.homes())?, place)
+            (
+                test.options
+                    .resolve_options_and_config(&place.config_search_directories())?,
+                place,
+            )
         }
     };
     let given = &mut test.options;
-    let mut discovery = Discovery::default();
+    let mut discovery = TestDiscovery::default();
     let default_store = match &command {
         Some(program) => prepared.options.store_directory(program),
-        None => match given.discover(&place, &mut discovery, &prepared)? {
-            ControlFlow::Continue(store) => project.map_or(store, |project| project.source().join(DIRECTORY)),
+        None => match given.discover_tests(&place, &mut discovery, &prepared)? {
+            ControlFlow::Continue(store) => project.map_or(store, |project| project.source_directory().join(DIRECTORY)),
             ControlFlow::Break(status) => return Ok(status),
         },
     };
     let mut found = discovery.finish();
     found
         .tests
-        .extend(command.map(|program| test_case::Test::new(test_case::file_name(&program), program)));
-    found.tests.retain(|test| given.selects(test));
-    found.tests = vec![the_only(std::mem::take(&mut found.tests), given.filter.first())?];
+        .extend(command.map(|program| test_case::SuiteTest::new(test_case::executable_file_name(&program), program)));
+    found.tests.retain(|test| given.passes_name_and_label_filters(test));
+    found.tests = vec![require_single_test(
+        std::mem::take(&mut found.tests),
+        given.filter.first(),
+    )?];
     let store = given.runs.store.clone().unwrap_or(default_store);
-    let mut suite = given.suite(place.name(), store.clone(), found, &prepared);
-    suite.is_narrowed = true;
+    let mut suite = given.assemble_suite(place.display_name(), store.clone(), found, &prepared);
+    suite.may_omit_tests = true;
 
-    let (mut hunt, flakiness) = flaky::examine(suite, &prepared.options, &question)?;
+    let (mut hunt, flakiness) = flaky::diagnose_flaky_test(suite, &prepared.options, &question)?;
     let options = format::Options {
         store: output::hint(&store),
         ..format::Options::default()
@@ -194,9 +211,9 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
         anstream::stdout(),
         "{}{}",
         findings.unwrap_or_default(),
-        flakiness.text(&options.store)
+        flakiness.to_text(&options.store)
     );
-    Ok(match (flakiness.status(), hunt.trouble) {
+    Ok(match (flakiness.exit_status(), hunt.trouble) {
         (exit::NOTHING, Some(trouble)) => return Err(Refusal::Failed(trouble.to_string())),
         (exit::NOTHING, None) if hunt.interrupted => exit::FAILED.into(),
         (status, _) => status.into(),

@@ -1,10 +1,11 @@
-//! The options of a verification. Its own command line wins over that of the finding's hunt, and both win over `deadheat.toml`.
+//! Resolves the options of `deadheat verify`. Its own command line takes precedence over that of the hunt that made the finding, and both
+//! take precedence over `deadheat.toml`.
 
-use super::{Verify, refusal};
+use super::{Verify, command_failure};
 use crate::cli::arguments::groups::{Completeness, Runs};
-use crate::cli::config::{Overridden, Scope};
+use crate::cli::config::{OverridableSettings, ResolvedTestOverrides};
 use crate::cli::hunting;
-use crate::cli::project::Project;
+use crate::cli::project::SourceProject;
 use crate::cli::refusal::Refusal;
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::confirm::Oracle;
@@ -12,38 +13,44 @@ use deadheat_campaign::input::shell_word;
 use deadheat_campaign::options::{Asked, CommandLine, Configuration, Privilege};
 use deadheat_campaign::report::Verdict;
 use deadheat_campaign::report::reading::printable;
-use deadheat_campaign::suite::test_case::Test;
-use deadheat_campaign::verify::{Settings, Target, USUAL_BUDGET};
+use deadheat_campaign::suite::test_case::SuiteTest;
+use deadheat_campaign::verify::{DEFAULT_VERIFY_BUDGET, FindingToVerify, VerifySettings};
 use deadheat_campaign::{Effort, Extent, Options, Store};
 use std::path::Path;
 
-/// All that the arguments, the store and the configuration file decide.
-pub(super) struct Prepared {
+/// The settings of `deadheat verify`, merged from its arguments, the stored finding and the configuration file.
+pub(super) struct ResolvedVerifySettings {
     pub options: Options,
-    pub settings: Settings,
+    pub settings: VerifySettings,
     pub completeness: Completeness,
 }
 
-pub(super) fn prepare(
+pub(super) fn resolve_settings(
     arguments: &Verify,
-    target: &Target,
+    target: &FindingToVerify,
     store: &Store,
     directory: &Path,
-) -> Result<Prepared, Refusal> {
-    let earlier = earlier_command_line(target);
-    let mut runs = runs(arguments, &earlier, target, store)?;
+) -> Result<ResolvedVerifySettings, Refusal> {
+    let earlier = original_hunt_command_line(target);
+    let mut runs = merge_run_options(arguments, &earlier, target, store)?;
     runs.store = Some(directory.into());
-    let config = arguments.configured.load_or(earlier.configuration, arguments.quiet)?;
+    let config = arguments
+        .configured
+        .load_config_with_fallback(earlier.configuration, arguments.quiet)?;
     let mut completeness = arguments.completeness;
-    let command_line = Scope::of_command_line(arguments.budget, &runs, completeness);
+    let command_line = OverridableSettings::from_command_line(arguments.budget, &runs, completeness);
     config.complete(&mut runs, &mut completeness);
-    let own = test(target).map_or_else(Overridden::default, |test| config.overrides_of(&test, &command_line));
+    let own = test_for_config_matching(target).map_or_else(ResolvedTestOverrides::default, |test| {
+        config.overrides_for_test(&test, &command_line)
+    });
     let required = command_line.require_exhaustive.or(own.require_exhaustive);
     completeness.require_exhaustive = required.unwrap_or(completeness.require_exhaustive);
 
     // A configured budget is meant for a search alone, and may be too short for the finding's own runs.
     let configured = own.budget.or(config.defaults.budget);
-    let budget = arguments.budget.or(configured.map(|budget| budget.max(USUAL_BUDGET)));
+    let budget = arguments
+        .budget
+        .or(configured.map(|budget| budget.max(DEFAULT_VERIFY_BUDGET)));
     // The quick effort makes no search, so it could not find a failure again.
     let searches = |effort: Option<Effort>| effort.filter(|effort| *effort != Effort::Quick);
     let asked = Asked {
@@ -55,11 +62,17 @@ pub(super) fn prepare(
         requires_exhaustive: completeness.require_exhaustive,
         requires_complete: completeness.require_complete,
     };
-    let usual = hunting::options(Extent::Hunt, budget.or(Some(USUAL_BUDGET)), &runs, arguments.quiet)?;
-    Ok(Prepared {
-        settings: Settings {
+    let usual = hunting::options(
+        Extent::Hunt,
+        budget.or(Some(DEFAULT_VERIFY_BUDGET)),
+        &runs,
+        arguments.quiet,
+    )?;
+    Ok(ResolvedVerifySettings {
+        settings: VerifySettings {
             baselines: own.baseline.into_iter().chain(usual.baseline.clone()).collect(),
-            has_price: asked.has_price() && target.test.as_ref().is_some_and(|test| test.had_price),
+            uses_default_budget: asked.uses_default_work_budget()
+                && target.test.as_ref().is_some_and(|test| test.had_price),
             is_skipped: own.skip,
             is_no_longer_started: false,
         },
@@ -67,7 +80,7 @@ pub(super) fn prepare(
             effort: asked.effort(),
             requires_exhaustive: asked.requires_exhaustive,
             fails_on: config.fail_on.map_or(Verdict::Real, |least| least.0.min(Verdict::Real)),
-            oracle: oracle(arguments, target, store)?,
+            oracle: resolve_failure_oracle(arguments, target, store)?,
             limit: own.timeout.or(usual.limit),
             suppressions: own.suppressions.unwrap_or_else(|| usual.suppressions.clone()),
             baseline: None,
@@ -78,8 +91,8 @@ pub(super) fn prepare(
     })
 }
 
-/// The command line of the finding's hunt, without the files that are gone.
-fn earlier_command_line(target: &Target) -> CommandLine {
+/// The command line of the hunt that made the finding, without the options whose files no longer exist.
+fn original_hunt_command_line(target: &FindingToVerify) -> CommandLine {
     let exists = |file: &Path| {
         let exists = file.exists();
         if !exists {
@@ -91,12 +104,13 @@ fn earlier_command_line(target: &Target) -> CommandLine {
         }
         exists
     };
-    let sources = Project::of_program(target.file()).map(|project| project.source().into());
+    let sources =
+        SourceProject::from_built_program(target.executable_path()).map(|project| project.source_directory().into());
     let homes = sources
         .into_iter()
-        .chain(target.test.as_ref().map(|_| target.file().into()));
+        .chain(target.test.as_ref().map(|_| target.executable_path().into()));
     let usual = Configuration::Nearest(homes.collect());
-    let Some(earlier) = target.remembered.as_ref().map(|how| how.command_line.clone()) else {
+    let Some(earlier) = target.stored_options.as_ref().map(|how| how.command_line.clone()) else {
         return CommandLine {
             configuration: usual,
             ..CommandLine::default()
@@ -113,8 +127,13 @@ fn earlier_command_line(target: &Target) -> CommandLine {
     }
 }
 
-/// The options of both command lines.
-fn runs(arguments: &Verify, earlier: &CommandLine, target: &Target, store: &Store) -> Result<Runs, Refusal> {
+/// Merges the run options given to `deadheat verify` with those of the hunt that made the finding. The former take precedence.
+fn merge_run_options(
+    arguments: &Verify,
+    earlier: &CommandLine,
+    target: &FindingToVerify,
+    store: &Store,
+) -> Result<Runs, Refusal> {
     let nothing_given = Runs::augment_args(clap::Command::new("verify")).get_matches_from(["verify"]);
     let mut runs = Runs {
         runs: arguments.runs,
@@ -125,13 +144,15 @@ fn runs(arguments: &Verify, earlier: &CommandLine, target: &Target, store: &Stor
         suppressions: arguments.suppressions.clone().or(earlier.suppressions.clone()),
         baseline: arguments.baseline.clone().or(earlier.baseline.clone()),
         no_isolation: arguments.no_isolation,
-        ..Runs::from_arg_matches(&nothing_given).map_err(refusal)?
+        ..Runs::from_arg_matches(&nothing_given).map_err(command_failure)?
     };
-    let Some(how) = &target.remembered else { return Ok(runs) };
+    let Some(how) = &target.stored_options else {
+        return Ok(runs);
+    };
     (runs.memory_model, runs.max_spurious) = (how.memory_model, how.max_spurious);
     runs.switch = f64::from(how.switch.min(1024)) / 1024.0;
     if how.no_isolation && !runs.no_isolation {
-        runs.no_isolation = store.was_granted(Privilege::NoIsolation, &target.input);
+        runs.no_isolation = store.was_privilege_granted(Privilege::NoIsolation, &target.input);
         if !runs.no_isolation {
             anstream::eprintln!(
                 "deadheat: note: the finding's hunt had --no-isolation, but the store may be someone else's, so runs are \
@@ -142,12 +163,12 @@ fn runs(arguments: &Verify, earlier: &CommandLine, target: &Target, store: &Stor
     Ok(runs)
 }
 
-fn oracle(arguments: &Verify, target: &Target, store: &Store) -> Result<Oracle, Refusal> {
-    let (given, how) = (&arguments.oracles, target.remembered.as_ref());
+fn resolve_failure_oracle(arguments: &Verify, target: &FindingToVerify, store: &Store) -> Result<Oracle, Refusal> {
+    let (given, how) = (&arguments.oracles, target.stored_options.as_ref());
     let stored = how
         .and_then(|how| how.check.as_deref())
         .filter(|_| given.check.is_none());
-    if let Some(check) = stored.filter(|check| !store.was_granted(Privilege::Check(check), &target.input)) {
+    if let Some(check) = stored.filter(|check| !store.was_privilege_granted(Privilege::Check(check), &target.input)) {
         return Err(Refusal::Failed(format!(
             "the finding's hunt had a check, which is not run because the store may be someone else's. If you trust \
              the command, give it again: --check {}",
@@ -160,13 +181,14 @@ fn oracle(arguments: &Verify, target: &Target, store: &Store) -> Result<Oracle, 
     })
 }
 
-/// The finding's test, as far as the patterns of a configuration file need it.
-fn test(target: &Target) -> Option<Test> {
+/// Reconstructs the test in which the finding was made, with just enough detail to match it against the per-test patterns of a
+/// configuration file.
+fn test_for_config_matching(target: &FindingToVerify) -> Option<SuiteTest> {
     let test = target.test.clone()?;
-    Some(Test {
+    Some(SuiteTest {
         group: test.group,
         labels: test.labels,
         script: test.script,
-        ..Test::new(test.name, target.input.program())
+        ..SuiteTest::new(test.name, target.input.program())
     })
 }

@@ -2,7 +2,7 @@
 
 use super::ROOT;
 use crate::driver::{cache, installation};
-use deadheat_campaign::confirm::run::read_only::{self, Restriction};
+use deadheat_campaign::confirm::run::read_only::{self, ReadOnlyMechanism};
 use deadheat_campaign::suite::recording::{self, preload};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -14,13 +14,14 @@ use std::process::{Command, ExitCode};
 /// The hidden subcommand that runs one build step. Its arguments are the build's cache directory, a program, and the program's arguments.
 pub const COMMAND: &str = "in-private-build";
 /// The environment variable that gives the compiler drivers the root directory of the project's copy.
-pub const ROOT_VARIABLE: &str = "DEADHEAT_COPY_ROOT";
+pub const COPY_ROOT_ENV_VAR: &str = "DEADHEAT_COPY_ROOT";
 /// The environment variable that makes the compiler drivers keep assertions enabled.
 pub const ASSERTIONS_VARIABLE: &str = "DEADHEAT_KEEP_ASSERTIONS";
 
-const FILE: &str = "step";
-/// Variables that name the directories of tools, apart from those with `CACHE` in their names.
-const TOOL_VARIABLES: [&str; 8] = [
+const STEP_SETTINGS_FILE_NAME: &str = "step";
+/// Environment variables that name the cache or home directories of build tools, which stay writable. Variables with `CACHE` in their names
+/// count too.
+const TOOL_DIRECTORY_ENV_VARS: [&str; 8] = [
     "HOME",
     "TMPDIR",
     "CARGO_HOME",
@@ -31,33 +32,33 @@ const TOOL_VARIABLES: [&str; 8] = [
     "VCPKG_ROOT",
 ];
 
-/// What all steps of a build have in common.
+/// The settings shared by all commands of one private build: which paths are read-only or writable, and how compilers are treated.
 #[derive(Debug)]
-pub(super) struct Settings {
+pub(super) struct BuildStepSettings {
     pub read_only: Vec<PathBuf>,
     pub writable: Vec<PathBuf>,
     pub replaces_compilers: bool,
     pub keeps_assertions: bool,
 }
 
-/// The serialised form of `Settings`. A path need not be UTF-8, so it is written as bytes.
+/// The serialised form of `BuildStepSettings`. A path need not be UTF-8, so it is written as bytes.
 #[derive(Serialize, Deserialize)]
-struct Saved([Vec<OsString>; 2], [bool; 2]);
+struct SerializedStepSettings([Vec<OsString>; 2], [bool; 2]);
 
-impl Settings {
-    pub fn save(self, directory: &Path) -> io::Result<()> {
+impl BuildStepSettings {
+    pub fn save_to_directory(self, directory: &Path) -> io::Result<()> {
         let paths = [self.read_only, self.writable].map(|paths| paths.into_iter().map(Into::into).collect());
-        let saved = Saved(paths, [self.replaces_compilers, self.keeps_assertions]);
-        deadheat_campaign::atomic_file::write(&directory.join(FILE), |file| {
+        let saved = SerializedStepSettings(paths, [self.replaces_compilers, self.keeps_assertions]);
+        deadheat_campaign::atomic_file::write(&directory.join(STEP_SETTINGS_FILE_NAME), |file| {
             Ok(serde_json::to_writer(io::BufWriter::new(file), &saved)?)
         })
     }
 
-    fn load(directory: &Path) -> io::Result<Settings> {
-        let Saved(paths, [replaces_compilers, keeps_assertions]) =
-            serde_json::from_slice(&std::fs::read(directory.join(FILE))?)?;
+    fn load_from_directory(directory: &Path) -> io::Result<BuildStepSettings> {
+        let SerializedStepSettings(paths, [replaces_compilers, keeps_assertions]) =
+            serde_json::from_slice(&std::fs::read(directory.join(STEP_SETTINGS_FILE_NAME))?)?;
         let [read_only, writable] = paths.map(|paths| paths.into_iter().map(Into::into).collect());
-        Ok(Settings {
+        Ok(BuildStepSettings {
             read_only,
             writable,
             replaces_compilers,
@@ -67,10 +68,10 @@ impl Settings {
 }
 
 /// The caches of compilers and package managers. CI systems often keep them inside the project.
-pub(super) fn tool_directories(project: &Path) -> Vec<PathBuf> {
+pub(super) fn tool_cache_directories(project: &Path) -> Vec<PathBuf> {
     let is_tools = |name: &OsString| {
         name.to_str()
-            .is_some_and(|name| name.contains("CACHE") || TOOL_VARIABLES.contains(&name))
+            .is_some_and(|name| name.contains("CACHE") || TOOL_DIRECTORY_ENV_VARS.contains(&name))
     };
     let named = std::env::vars_os()
         .filter(|(name, _)| is_tools(name))
@@ -91,7 +92,7 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
         eprintln!("deadheat: error: `{COMMAND}` is an internal command of `deadheat test`");
         return ExitCode::from(2);
     };
-    start(directory.as_ref(), Command::new(program).args(arguments)).unwrap_or_else(|error| {
+    run_with_read_only_sources(directory.as_ref(), Command::new(program).args(arguments)).unwrap_or_else(|error| {
         eprintln!(
             "deadheat: error: this project needs `{}`, which cannot be started: {error}",
             program.display()
@@ -100,26 +101,28 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     })
 }
 
-fn start(directory: &Path, command: &mut Command) -> io::Result<ExitCode> {
-    let settings = Settings::load(directory)?;
+fn run_with_read_only_sources(directory: &Path, command: &mut Command) -> io::Result<ExitCode> {
+    let settings = BuildStepSettings::load_from_directory(directory)?;
     command
-        .env(ROOT_VARIABLE, directory.join(ROOT))
+        .env(COPY_ROOT_ENV_VAR, directory.join(ROOT))
         .env("PWD", std::env::current_dir()?);
     command.envs(settings.keeps_assertions.then_some((ASSERTIONS_VARIABLE, "1")));
     if settings.replaces_compilers {
         command.env(
-            preload::VARIABLE,
-            preload::added(std::env::var_os(preload::VARIABLE).as_deref())?,
+            preload::LD_PRELOAD_VARIABLE,
+            preload::ld_preload_with_library(std::env::var_os(preload::LD_PRELOAD_VARIABLE).as_deref())?,
         );
-        command.env(preload::DRIVERS_VARIABLE, installation::bin());
+        command.env(preload::COMPILER_DRIVER_DIR_VARIABLE, installation::bin());
     }
     let temporary = std::env::temp_dir().canonicalize().unwrap_or_default();
     let is_in_temporary = settings.read_only.iter().any(|path| path.starts_with(&temporary));
-    if read_only::restrict(&settings.read_only, &settings.writable) == Restriction::Landlock && is_in_temporary {
+    if read_only::make_paths_read_only(&settings.read_only, &settings.writable) == ReadOnlyMechanism::Landlock
+        && is_in_temporary
+    {
         std::fs::create_dir_all(directory.join("tmp"))?;
         command.env("TMPDIR", directory.join("tmp"));
     }
-    let Some(_recording) = recording::pass_on(command) else {
+    let Some(_recording) = recording::pass_recording_to_command(command) else {
         return Err(command.exec());
     };
     let status = command.status()?;

@@ -1,6 +1,6 @@
 //! Facts that the confidence rules need about threads and objects: which threads run concurrently, and which objects exist only once.
 
-use super::{Access, Judge, policy};
+use super::{ConfidenceJudge, GroupedAccess, call_chain_policy};
 use crate::contexts::guarded_access::ClassKey;
 use crate::domain::access_path::{Root, Site};
 use crate::domain::state::Status;
@@ -9,9 +9,10 @@ use crate::threads::thread_root::Start;
 use crate::warnings::lock_order::LockCycle;
 use deadheat_ir::FunctionId;
 
-impl Judge<'_> {
-    /// Whether the access path of `class` names the same memory in every thread that uses it.
-    pub(super) fn is_one_object(&self, class: &ClassKey) -> bool {
+impl ConfidenceJudge<'_> {
+    /// Whether the access path (a variable with its field offsets and dereferences) of these accesses names the same memory in every thread
+    /// that uses it.
+    pub(super) fn is_same_memory_in_all_threads(&self, class: &ClassKey) -> bool {
         let Some(path) = class.path.as_deref().filter(|path| !path.is_indexed()) else {
             return false;
         };
@@ -31,13 +32,13 @@ impl Judge<'_> {
     pub(super) fn is_in_loop(&self, site: Site) -> bool {
         let innermost = &self.compared.subject.shapes[site.function as usize].innermost;
         innermost
-            .get(self.usage().calls.block(site))
+            .get(self.instruction_facts().calls.block_index_of(site))
             .is_none_or(Option::is_some)
     }
 
-    /// The kind of a thread root. A function whose address is handed to other code counts as a thread if a run has started a thread with
-    /// it.
-    pub(super) fn kind(&self, root: usize) -> RootKind {
+    /// The kind of a thread root (an entry point of concurrent code, such as a thread's start function or a signal handler). A function
+    /// whose address is only passed to other code counts as a thread if a run has started a thread with it.
+    pub(super) fn effective_root_kind(&self, root: usize) -> RootKind {
         let root = &self.found.roots[root];
         match self.options.observed.threads.contains_key(&root.key.function) {
             true if root.kind == RootKind::Handed => RootKind::Thread,
@@ -45,8 +46,9 @@ impl Judge<'_> {
         }
     }
 
-    /// Whether several threads of a root run at once: a loop creates them, or a run has shown two.
-    pub(super) fn is_pool(&self, number: usize) -> bool {
+    /// Whether several threads of the thread root (kind of thread) with this number run at once: a loop creates them, or a run has shown
+    /// two.
+    pub(super) fn is_thread_pool(&self, number: usize) -> bool {
         let root = &self.found.roots[number];
         let is_observed = self
             .options
@@ -59,11 +61,11 @@ impl Judge<'_> {
         };
         let is_in_loop = |creator: &usize| {
             let mut callers = self.routes.edges[*creator]
-                .callers(FunctionId::new(creation.function))
+                .callers_of(FunctionId::new(creation.function))
                 .peekable();
             let edges = callers
                 .by_ref()
-                .flat_map(|caller| self.routes.edges[*creator].from(caller));
+                .flat_map(|caller| self.routes.edges[*creator].calls_from(caller));
             let sites: Vec<Site> = edges
                 .filter(|edge| edge.callee.number() == creation.function)
                 .map(|edge| edge.site)
@@ -71,26 +73,30 @@ impl Judge<'_> {
             self.is_in_loop(creation)
                 || sites
                     .iter()
-                    .any(|site| self.is_in_loop(*site) && !self.usage().is_in_service_loop(*site))
+                    .any(|site| self.is_in_loop(*site) && !self.instruction_facts().is_in_blocking_loop(*site))
         };
         is_observed || root.many && root.kind == RootKind::Thread && root.creators.iter().any(is_in_loop)
     }
 
     /// Whether only the access's own thread can reach it, and that thread exists once. Then it does not matter which of the functions
     /// stored in a field an indirect call goes to: if the access is made at all, this thread makes it.
-    pub(super) fn is_one_threads_code(&self, access: &Access<'_>) -> bool {
+    pub(super) fn is_reached_by_one_thread(&self, access: &GroupedAccess<'_>) -> bool {
         let own = access.class.root;
-        let is_thread = |root: &usize| self.kind(*root) != RootKind::Handler;
+        let is_thread = |root: &usize| self.effective_root_kind(*root) != RootKind::Handler;
         let mut others = (0..self.found.roots.len())
             .filter(|root| *root != own)
             .filter(is_thread);
         self.compared.subject.has_start
             && !self.found.roots[own].many
-            && others.all(|root| self.routes.to(access.site(), policy(root, None, true, true)).is_none())
+            && others.all(|root| {
+                self.routes
+                    .best_chain_to(access.instruction_site(), call_chain_policy(root, None, true, true))
+                    .is_none()
+            })
     }
 
     /// Whether the threads of two accesses exist at the same time in some run, and are not alternatives.
-    pub(super) fn run_together(&self, a: &ClassKey, b: &ClassKey) -> bool {
+    pub(super) fn can_threads_coexist(&self, a: &ClassKey, b: &ClassKey) -> bool {
         if a.root == b.root {
             return self.is_parallel[a.root];
         }
@@ -103,7 +109,7 @@ impl Judge<'_> {
     }
 
     /// The thread creation call in `ancestor`'s thread from which `root`'s threads descend.
-    pub(super) fn creation_towards(&self, ancestor: usize, mut root: usize) -> Option<Site> {
+    pub(super) fn creation_site_in_ancestor(&self, ancestor: usize, mut root: usize) -> Option<Site> {
         let roots = &self.found.roots;
         if self.options.always_parallel || ancestor == root || !self.compared.subject.has_start {
             return None;
@@ -120,14 +126,16 @@ impl Judge<'_> {
         None
     }
 
-    /// Whether a lock cycle is a confident warning: it has two locks, is reached through resolved calls, and no unidentified lock could
-    /// prevent the deadlock.
-    pub(in crate::confidence) fn cycle(&self, cycle: &LockCycle) -> bool {
+    /// Whether a lock-order cycle is probably a real deadlock: it has two locks, is reached through calls with known targets, and no
+    /// unidentified lock could prevent the deadlock.
+    pub(in crate::confidence) fn is_likely_real_deadlock(&self, cycle: &LockCycle) -> bool {
         let [a, b] = &cycle.edges[..] else { return false };
         let is_clear = [(a, b), (b, a)].into_iter().all(|(edge, other)| {
-            let beside = self.creation_towards(edge.root, other.root);
-            let chain = self.routes.to(edge.at.site, policy(edge.root, beside, false, true));
-            self.kind(edge.root) == RootKind::Thread
+            let beside = self.creation_site_in_ancestor(edge.root, other.root);
+            let chain = self
+                .routes
+                .best_chain_to(edge.at.site, call_chain_policy(edge.root, beside, false, true));
+            self.effective_root_kind(edge.root) == RootKind::Thread
                 && chain.is_some_and(|chain| usize::from(chain.locks) <= edge.all.len())
         });
         is_clear && (a.root != b.root || self.is_parallel[a.root])

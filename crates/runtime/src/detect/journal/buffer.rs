@@ -12,12 +12,12 @@ pub const CAPACITY: usize = 512;
 /// The value of `Journal::thread` when no thread may use the journal. It is not the address of any thread's record.
 pub const NOBODY: u64 = 1;
 
-/// The state of this run's race checks that a lock operation in the journal must update at once.
+/// The state of this run's race checks that must be updated at once when a lock operation is logged for later accounting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Checks {
     /// The run makes no race checks.
     None,
-    /// The first detection run, whose checks compare shadow cells with the running thread's context.
+    /// The first detection run, whose checks compare shadow cells with the running thread's context (its current clock and lockset).
     Context,
     /// The second detection run, whose checks recognise repeated accesses by the number of the thread's current clock and lockset state.
     Moment,
@@ -79,14 +79,15 @@ pub static JOURNAL: Shared<Journal> = Shared(Journal {
     words: Held::new([0; CAPACITY]),
 });
 
-/// Disables the journal's fast paths for locks until a signal that has arrived is examined. Called by whichever thread receives the signal.
+/// Disables the fast paths that only log lock operations, until a signal that has arrived is examined. Called by whichever thread receives
+/// the signal.
 pub fn signal_came() {
     let journal = &*JOURNAL;
     journal.limit.store(0, Relaxed);
     journal.plain_limit.store(0, SeqCst);
 }
 
-/// Disables the entry code's fast path for locks until the journal is opened again.
+/// Disables the assembly fast path that logs lock operations, until the journal (the log of these operations) is opened again.
 pub fn no_plain() {
     JOURNAL.plain_limit.store(0, SeqCst);
 }

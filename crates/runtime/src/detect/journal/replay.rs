@@ -11,35 +11,35 @@ use deadheat_model::{LockMode, ObjectKind};
 use deadheat_wire::plan::Spot;
 
 /// The number of slots in the cache of recently logged locks.
-const PASSED: usize = 4096;
+const LOCK_ID_CACHE_SLOTS: usize = 4096;
 
 /// A cache entry that maps the address of a recently logged lock to its ID in the detector.
 #[derive(Clone, Copy)]
-pub struct Passed {
+pub struct CachedLockId {
     address: u64,
     /// The detector's ID for the lock.
     lock: LockId,
 }
 
-static PASSED_LATELY: Shared<[Cell<Passed>; PASSED]> = Shared(
+static LOCK_ID_CACHE: Shared<[Cell<CachedLockId>; LOCK_ID_CACHE_SLOTS]> = Shared(
     [const {
-        Cell::new(Passed {
+        Cell::new(CachedLockId {
             address: 0,
             lock: LockId(0),
         })
-    }; PASSED],
+    }; LOCK_ID_CACHE_SLOTS],
 );
 
 #[inline(always)]
-pub fn slot(address: u64) -> &'static Cell<Passed> {
-    &PASSED_LATELY[(address >> 3 ^ address >> 15) as usize % PASSED]
+pub fn lock_id_cache_slot(address: u64) -> &'static Cell<CachedLockId> {
+    &LOCK_ID_CACHE[(address >> 3 ^ address >> 15) as usize % LOCK_ID_CACHE_SLOTS]
 }
 
 /// Removes a lock that no longer exists from the cache of lock IDs.
 pub fn forget(address: u64) {
-    let passed = slot(address);
+    let passed = lock_id_cache_slot(address);
     if passed.get().address == address {
-        passed.update(|passed| Passed { address: 0, ..passed });
+        passed.update(|passed| CachedLockId { address: 0, ..passed });
     }
 }
 
@@ -51,7 +51,7 @@ pub fn account(t: &Thread, passed: Points) {
     // A lock given back goes on from a point of its own.
     let (mut entries, mut given_back) = (0, 0);
     let mut locks = passed.locks;
-    let bare = !ordered && !clocks::has_lock_edges();
+    let bare = !ordered && !clocks::tracks_lock_happens_before();
     loop {
         if bare {
             let pairs = locks.take_pairs();
@@ -62,10 +62,10 @@ pub fn account(t: &Thread, passed: Points) {
         let Some(point) = locks.next() else { break };
         entries += 1;
         let (Point::Taken(address, _) | Point::Given(address)) = point;
-        let lately = slot(address);
+        let lately = lock_id_cache_slot(address);
         if lately.get().address != address {
-            let lock = clocks::mutex(address);
-            lately.set(Passed { address, lock });
+            let lock = clocks::mutex_lock_id(address);
+            lately.set(CachedLockId { address, lock });
         }
         let lock = lately.get().lock;
         let Point::Taken(_, place) = point else {
@@ -73,7 +73,7 @@ pub fn account(t: &Thread, passed: Points) {
             s.gives(t);
             t.release(MUTEX, address);
             lock_order::gave(t.id, MUTEX, address);
-            clocks::gave(t.id, MUTEX, address);
+            clocks::apply_unlock_to_clocks(t.id, MUTEX, address);
             continue;
         };
         s.takes(t);
@@ -85,7 +85,7 @@ pub fn account(t: &Thread, passed: Points) {
             entries += 1;
             given_back += 1;
             s.gives(t);
-            clocks::passed_through(t.id, lock);
+            clocks::on_lock_unlock_pair(t.id, lock);
             continue;
         }
         if ordered {
@@ -98,7 +98,7 @@ pub fn account(t: &Thread, passed: Points) {
             Spot { call, caller: 0 }
         };
         t.locks.borrow_mut().push_back((MUTEX, address, LockMode::Write, spot));
-        clocks::took(t.id, MUTEX, address);
+        clocks::apply_lock_to_clocks(t.id, MUTEX, address);
     }
     s.passed(entries, given_back, passed.counted);
 }

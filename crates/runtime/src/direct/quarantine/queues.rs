@@ -7,13 +7,13 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// A queue with more than `BLOCKS` blocks or `BYTES` bytes releases its oldest block.
-const BLOCKS: usize = 1024;
-const BYTES: u64 = 4 << 20;
+/// A queue with more than `MAX_BLOCKS_PER_QUEUE` blocks or `MAX_BYTES_PER_QUEUE` bytes releases its oldest block.
+const MAX_BLOCKS_PER_QUEUE: usize = 1024;
+const MAX_BYTES_PER_QUEUE: u64 = 4 << 20;
 /// The usable size of the largest block that is quarantined when there is a single queue.
 pub const LARGEST: u64 = 64 << 10;
 /// The usable size of the largest block that is quarantined with size classes. glibc unmaps larger blocks, so a use of one faults.
-const LARGEST_BY_SIZE: u64 = 32 << 20;
+const MAX_SIZE_CLASS_BLOCK_BYTES: u64 = 32 << 20;
 
 /// A block in quarantine.
 #[derive(Clone, Copy)]
@@ -33,7 +33,7 @@ impl Kept {
 }
 
 #[derive(Clone, Default)]
-struct Queue {
+struct FreedBlockQueue {
     blocks: VecDeque<Kept>,
     bytes: u64,
 }
@@ -41,7 +41,7 @@ struct Queue {
 /// The freed blocks in quarantine, oldest first: in a single queue, or in one queue for each size class.
 pub struct Queues {
     pub by_size: bool,
-    queues: Vec<Queue>,
+    queues: Vec<FreedBlockQueue>,
 }
 
 /// The size class of a block. Classes are 16 bytes wide up to a kilobyte, and then there are four for each doubling.
@@ -62,27 +62,33 @@ impl Queues {
 
     /// Whether a freed block of this size is quarantined.
     pub fn takes(&self, len: u64) -> bool {
-        (1..=if self.by_size { LARGEST_BY_SIZE } else { LARGEST }).contains(&len)
+        (1..=if self.by_size {
+            MAX_SIZE_CLASS_BLOCK_BYTES
+        } else {
+            LARGEST
+        })
+            .contains(&len)
     }
 
-    fn queue(&mut self, len: u64) -> &mut Queue {
+    fn queue_for_size(&mut self, len: u64) -> &mut FreedBlockQueue {
         let index = if self.by_size { size_class(len) } else { 0 };
         if self.queues.len() <= index {
-            self.queues.resize(index + 1, Queue::default());
+            self.queues.resize(index + 1, FreedBlockQueue::default());
         }
         &mut self.queues[index]
     }
 
     pub fn push(&mut self, block: Kept) {
-        let queue = self.queue(block.len());
+        let queue = self.queue_for_size(block.len());
         queue.bytes += block.len();
         queue.blocks.push_back(block);
     }
 
     /// Takes out the oldest block in the queue for this size, if that queue is over its capacity.
     pub fn pop_excess(&mut self, len: u64) -> Option<Kept> {
-        let queue = self.queue(len);
-        let is_full = queue.blocks.len() > BLOCKS || queue.bytes > BYTES && queue.blocks.len() > 1;
+        let queue = self.queue_for_size(len);
+        let is_full =
+            queue.blocks.len() > MAX_BLOCKS_PER_QUEUE || queue.bytes > MAX_BYTES_PER_QUEUE && queue.blocks.len() > 1;
         let oldest = is_full.then(|| queue.blocks.pop_front())??;
         queue.bytes -= oldest.len();
         Some(oldest)

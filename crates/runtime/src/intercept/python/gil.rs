@@ -9,7 +9,7 @@ use crate::thread::wait::Wait;
 use crate::thread::{NEVER, Thread};
 use deadheat_model::{LockMode, ObjectKind, Operation};
 
-const KIND: ObjectKind = ObjectKind::PythonLock;
+const GIL_OBJECT_KIND: ObjectKind = ObjectKind::PythonLock;
 
 /// Called before the thread unlocks a mutex. If that mutex guards the GIL's flag, reports whether the thread took or released the GIL.
 #[inline]
@@ -18,15 +18,15 @@ pub fn before_unlock(t: &Thread, mutex: u64) {
     if mutex != interpreter.gil_mutex || mutex == 0 {
         return;
     }
-    let is_free = Wait::Lock(KIND, interpreter.gil).holds(t);
+    let is_free = Wait::Lock(GIL_OBJECT_KIND, interpreter.gil).holds(t);
     let is_holder = t
         .locks
         .borrow()
         .iter()
-        .any(|lock| (lock.0, lock.1) == (KIND, interpreter.gil));
+        .any(|lock| (lock.0, lock.1) == (GIL_OBJECT_KIND, interpreter.gil));
     match (is_free, is_holder) {
-        (true, true) => token::released(t, KIND, interpreter.gil),
-        (false, false) => token::acquired(t, KIND, interpreter.gil, LockMode::Write),
+        (true, true) => token::released(t, GIL_OBJECT_KIND, interpreter.gil),
+        (false, false) => token::acquired(t, GIL_OBJECT_KIND, interpreter.gil, LockMode::Write),
         _ => {}
     }
 }
@@ -36,8 +36,8 @@ pub fn wait_until_free(t: &Thread) {
     let gil = INTERPRETER.get().gil;
     wait(
         t,
-        Wait::Lock(KIND, gil),
-        Operation::Acquire(KIND, objects::object(gil)),
+        Wait::Lock(GIL_OBJECT_KIND, gil),
+        Operation::Acquire(GIL_OBJECT_KIND, objects::object(gil)),
         NEVER,
     );
 }

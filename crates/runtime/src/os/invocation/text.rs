@@ -2,15 +2,15 @@
 
 /// An inline string of at most `N - 1` bytes and a NUL. After an overflow it stays empty, and so names no file.
 #[derive(Clone)]
-pub struct Text<const N: usize> {
+pub struct InlineCString<const N: usize> {
     bytes: [u8; N],
     len: usize,
 }
 
-impl<const N: usize> Text<N> {
-    pub const EMPTY: Text<N> = Text { bytes: [0; N], len: 0 };
+impl<const N: usize> InlineCString<N> {
+    pub const EMPTY: InlineCString<N> = InlineCString { bytes: [0; N], len: 0 };
 
-    /// Appends bytes.
+    /// Appends bytes to the string. If they do not fit, the string becomes empty and stays so.
     pub fn push(&mut self, more: impl AsRef<[u8]>) -> &mut Self {
         let end = self.len + more.as_ref().len();
         if end < N {
@@ -22,23 +22,23 @@ impl<const N: usize> Text<N> {
         self
     }
 
-    /// Appends 16 hexadecimal digits.
-    pub fn hex(&mut self, number: u64) -> &mut Self {
+    /// Appends a number as 16 hexadecimal digits.
+    pub fn push_hex(&mut self, number: u64) -> &mut Self {
         self.push(core::array::from_fn::<u8, 16, _>(|at| {
             b"0123456789abcdef"[(number >> (60 - 4 * at)) as usize & 15]
         }))
     }
 
-    /// Appends decimal digits.
-    pub fn decimal(&mut self, number: u32) -> &mut Self {
+    /// Appends a number in decimal digits.
+    pub fn push_decimal(&mut self, number: u32) -> &mut Self {
         if number >= 10 {
-            self.decimal(number / 10);
+            self.push_decimal(number / 10);
         }
         self.push([b'0' + (number % 10) as u8])
     }
 
     /// Replaces the text by what `call`, a system call, writes into the buffer. `call` returns the length, or a negative error.
-    pub fn fill(&mut self, call: impl FnOnce(*mut u8, usize) -> isize) -> Option<()> {
+    pub fn fill_from_syscall(&mut self, call: impl FnOnce(*mut u8, usize) -> isize) -> Option<()> {
         self.len = usize::try_from(call(self.bytes.as_mut_ptr(), N - 1)).ok()?;
         self.bytes[self.len] = 0;
         Some(())

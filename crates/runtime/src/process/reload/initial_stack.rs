@@ -4,7 +4,7 @@ use crate::base::bytes::c_string;
 use libc::c_char;
 
 /// The number of random bytes that the auxiliary vector's `AT_RANDOM` points to.
-const RANDOM_BYTES: usize = 16;
+const AT_RANDOM_BYTES: usize = 16;
 
 /// The argument list, environment and auxiliary vector on the stack that a process starts with.
 pub struct InitialStack {
@@ -18,7 +18,7 @@ pub struct InitialStack {
 impl InitialStack {
     /// # Safety
     /// `arguments` points into an initial stack.
-    pub unsafe fn at(arguments: *const *const c_char) -> InitialStack {
+    pub unsafe fn from_argv(arguments: *const *const c_char) -> InitialStack {
         let words: *const u64 = arguments.cast();
         // SAFETY: each of the three lists has its terminator.
         unsafe {
@@ -36,16 +36,16 @@ impl InitialStack {
     }
 
     /// The address of the argument list.
-    pub fn start(&self) -> u64 {
+    pub fn argv_address(&self) -> u64 {
         self.strings.as_ptr() as u64
     }
 
-    pub fn auxiliary(&self, key: u64) -> Option<u64> {
+    pub fn auxv_value(&self, key: u64) -> Option<u64> {
         self.auxiliary.iter().find(|pair| pair[0] == key).map(|pair| pair[1])
     }
 
-    /// Writes a copy that ends at `end`, with these values of the auxiliary vector changed. Returns its stack pointer.
-    /// The copy has no vDSO, whose address is random.
+    /// Writes a copy of the initial stack that ends at `end`, with these values of the auxiliary vector changed. Returns the copy's stack
+    /// pointer. The copy has no vDSO, whose address is random.
     ///
     /// # Safety
     /// Enough memory below `end` is writable and unused.
@@ -60,7 +60,7 @@ impl InitialStack {
                 }
             };
             let pointed_to = |[key, value]: [u64; 2]| match key {
-                libc::AT_RANDOM => RANDOM_BYTES,
+                libc::AT_RANDOM => AT_RANDOM_BYTES,
                 libc::AT_EXECFN | libc::AT_PLATFORM => size(value),
                 _ => 0,
             };

@@ -12,7 +12,7 @@ use super::Connection;
 use crate::base::held::Held;
 use crate::base::sys::{exit_group, gettid, sys};
 use crate::base::{processor, report, settings};
-use crate::os::own_ids::{KNOWS_PROCESS_ID, KNOWS_THREAD_ID, STALE_ID};
+use crate::os::own_ids::{HAS_READ_PROCESS_ID, HAS_READ_THREAD_ID, STALE_CHECKPOINT_PID};
 use crate::os::{family, file_changes, signals};
 use crate::process::start;
 use crate::sched::{state, switching};
@@ -24,64 +24,65 @@ use core::ffi::CStr;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_wire::server::{NOTE_FILE, SOCKET_FILE};
 
-/// The run's directory with a final slash, if this process is to become a checkpoint server.
-static DIRECTORY: Held<Option<Vec<u8>>> = Held::new(None);
+/// The run's directory with a final slash, if this process is to become a checkpoint server, which forks runs after the program's start-up.
+static CHECKPOINT_RUN_DIRECTORY: Held<Option<Vec<u8>>> = Held::new(None);
 /// The descriptors above the standard ones that the tool inherited and passed on, each with its device and inode. Runs that are started
 /// from scratch share them too.
-static INHERITED: Held<Vec<(i32, u64, u64)>> = Held::new(Vec::new());
+static INHERITED_DESCRIPTORS: Held<Vec<(i32, u64, u64)>> = Held::new(Vec::new());
 
-/// An open file as it is at the checkpoint.
-struct OpenFile {
+/// The flags and offset of an open file at the point from which runs are forked. Each fork restores them.
+struct SavedFileState {
     fd: i32,
     flags: isize,
     offset: isize,
 }
 
-/// Prepares this process to become a checkpoint server at the end of its start-up. `plan` is the path of its plan.
+/// Prepares this process to become a checkpoint server, which forks runs at the end of the program's start-up. `plan` is the path of its
+/// plan.
 pub fn prepare(plan: &[u8]) {
-    file_changes::set_checkpoint(true);
+    file_changes::set_exit_on_file_change(true);
     let name = plan.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1);
-    *DIRECTORY.borrow_mut() = Some(plan[..name].to_vec());
-    let inherited = descriptors()
+    *CHECKPOINT_RUN_DIRECTORY.borrow_mut() = Some(plan[..name].to_vec());
+    let inherited = open_fds_with_stat()
         .into_iter()
         .flatten()
         .filter(|(fd, _)| *fd > libc::STDERR_FILENO);
-    INHERITED
+    INHERITED_DESCRIPTORS
         .borrow_mut()
         .extend(inherited.map(|(fd, file)| (fd, file.st_dev, file.st_ino)));
 }
 
-/// Takes a snapshot or becomes a checkpoint server, if this process was started for that. Returns in each run, with that run's plan in
-/// force.
-pub fn serve(main: &Thread) {
-    if !site::has_calls() && super::worker::take_snapshot() {
+/// Saves the state after the program's start-up for later runs, if this process was started for that: takes a snapshot, or becomes a server
+/// that forks runs. Returns in each run, with that run's plan in force.
+pub fn snapshot_or_serve_forks(main: &Thread) {
+    if !site::has_calls() && super::worker::take_start_up_snapshot() {
         start::replace_plan(b"");
-        return registration::attach_targets();
+        return registration::enable_targets_of_new_plan();
     }
-    let Some(directory) = DIRECTORY.borrow_mut().take() else {
+    let Some(directory) = CHECKPOINT_RUN_DIRECTORY.borrow_mut().take() else {
         return;
     };
-    file_changes::set_checkpoint(false);
+    file_changes::set_exit_on_file_change(false);
     // Python code expects forks, and asks again.
     if crate::base::python::is_on() {
-        KNOWS_PROCESS_ID.store(false, Relaxed);
-        KNOWS_THREAD_ID.store(false, Relaxed);
+        HAS_READ_PROCESS_ID.store(false, Relaxed);
+        HAS_READ_THREAD_ID.store(false, Relaxed);
     }
     let path = |name: &str| [&directory, name.as_bytes(), b"\0"].concat();
-    let outputs = ["stdout", "stderr"].map(|name| status(libc::AT_FDCWD, &path(name)));
-    let Some(files) = open_files(&outputs).filter(|_| can_be_forked()) else {
+    let outputs = ["stdout", "stderr"].map(|name| stat_at(libc::AT_FDCWD, &path(name)));
+    let Some(files) = save_resettable_open_files(&outputs).filter(|_| can_fork_without_state_loss()) else {
         exit_group(settings::REFUSED)
     };
     let mut connection = Connection {
-        socket: connect(&path(SOCKET_FILE)),
-        note: open(&path(NOTE_FILE), libc::O_WRONLY),
+        socket: connect_unix_socket(&path(SOCKET_FILE)),
+        note: open_cloexec(&path(NOTE_FILE), libc::O_WRONLY),
         command: None,
         worker: None,
     };
     if connection.socket < 0 || connection.note < 0 {
         exit_group(settings::REFUSED);
     }
-    crate::memory::shared_rules::create();
+    crate::memory::shared_rules::map_unwind_rule_table();
     let (server, pinned) = (crate::base::sys::getpid(), processor::unpin());
     super::on_own_stack(&mut connection);
     // SAFETY: plain calls on descriptors that are open, in a process that was just forked.
@@ -99,8 +100,8 @@ pub fn serve(main: &Thread) {
     if pinned {
         processor::start();
     }
-    if KNOWS_THREAD_ID.load(Relaxed) {
-        STALE_ID.store(server, Relaxed);
+    if HAS_READ_THREAD_ID.load(Relaxed) {
+        STALE_CHECKPOINT_PID.store(server, Relaxed);
     }
     main.kernel_id.set(gettid());
     switching::forked(main);
@@ -108,28 +109,28 @@ pub fn serve(main: &Thread) {
     report::continue_as(server);
     family::replaces(server as u32);
     start::replace_plan(&path("plan"));
-    registration::attach_targets();
+    registration::enable_targets_of_new_plan();
 }
 
 /// Whether a fork has all the state of this process, apart from its open files, and shares none.
-fn can_be_forked() -> bool {
+fn can_fork_without_state_loss() -> bool {
     let mut pending = 0u64;
     // SAFETY: a buffer of ours.
     unsafe { sys!(libc::SYS_rt_sigpending, &raw mut pending, 8usize) };
     // A directory has two links and one for each directory in it.
-    let one_thread = status(libc::AT_FDCWD, b"/proc/self/task\0").is_some_and(|task| task.st_nlink == 3);
+    let one_thread = stat_at(libc::AT_FDCWD, b"/proc/self/task\0").is_some_and(|task| task.st_nlink == 3);
     one_thread
         && pending == 0
         && !signals::came()
         && !state::scheduler().others.get()
-        && !KNOWS_PROCESS_ID.load(Relaxed)
+        && !HAS_READ_PROCESS_ID.load(Relaxed)
         && !site::has_calls()
-        && contents(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
-        && contents(c"/proc/self/smaps").is_some_and(|maps| has_private_memory(&maps))
+        && read_whole_file(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
+        && read_whole_file(c"/proc/self/smaps").is_some_and(|maps| is_writable_memory_private(&maps))
 }
 
 /// Whether a fork gets a private copy of all writable memory except the record file. `maps` is the text of `/proc/self/smaps`.
-fn has_private_memory(maps: &[u8]) -> bool {
+fn is_writable_memory_private(maps: &[u8]) -> bool {
     let mut shared = 0;
     for flags in maps
         .split(|byte| *byte == b'\n')
@@ -145,13 +146,15 @@ fn has_private_memory(maps: &[u8]) -> bool {
     shared == 1
 }
 
-/// The open files, if offsets and flags are all that a run can change in them. The tool resets the `outputs`.
-fn open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<OpenFile>> {
+/// The state of the process's open files. `None` if a run could change more in one of them than its offset and flags. The `outputs` are
+/// allowed, since the tool resets them.
+fn save_resettable_open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<SavedFileState>> {
     /// The major device number of `/dev/null`, `/dev/zero`, `/dev/urandom` and similar devices.
-    const MEMORY_DEVICES: u32 = 1;
+    const MEMORY_DEVICE_MAJOR: u32 = 1;
     let mut files = Vec::new();
-    for (fd, file) in descriptors()? {
-        if fd == signals::event_descriptor() || INHERITED.borrow().contains(&(fd, file.st_dev, file.st_ino)) {
+    for (fd, file) in open_fds_with_stat()? {
+        if fd == signals::event_descriptor() || INHERITED_DESCRIPTORS.borrow().contains(&(fd, file.st_dev, file.st_ino))
+        {
             continue;
         }
         // SAFETY: plain calls on an open descriptor.
@@ -162,26 +165,26 @@ fn open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<OpenFile>> {
         let is_it = |output: &libc::stat| (output.st_dev, output.st_ino) == (file.st_dev, file.st_ino);
         let resettable = match file.st_mode & libc::S_IFMT {
             libc::S_IFREG => flags as i32 & libc::O_ACCMODE == libc::O_RDONLY || outputs.iter().flatten().any(is_it),
-            libc::S_IFCHR => libc::major(file.st_rdev) == MEMORY_DEVICES,
+            libc::S_IFCHR => libc::major(file.st_rdev) == MEMORY_DEVICE_MAJOR,
             kind => kind == libc::S_IFDIR,
         };
-        files.push(resettable.then_some(OpenFile { fd, flags, offset })?);
+        files.push(resettable.then_some(SavedFileState { fd, flags, offset })?);
     }
     Some(files)
 }
 
-/// The open descriptors and their files.
-fn descriptors() -> Option<impl Iterator<Item = (i32, libc::stat)>> {
-    let text = contents(c"/proc/self/status")?;
+/// The open file descriptors of the process, each with its `stat` result.
+fn open_fds_with_stat() -> Option<impl Iterator<Item = (i32, libc::stat)>> {
+    let text = read_whole_file(c"/proc/self/status")?;
     let size = text
         .split(|byte| *byte == b'\n')
         .find_map(|line| line.strip_prefix(b"FDSize:"))?;
     let size: i32 = core::str::from_utf8(size).ok()?.trim().parse().ok()?;
-    Some((0..size).filter_map(|fd| Some((fd, status(fd, b"\0")?))))
+    Some((0..size).filter_map(|fd| Some((fd, stat_at(fd, b"\0")?))))
 }
 
 /// The status of the file at `path`, which ends in NUL, or of the descriptor if the path is empty.
-fn status(fd: i32, path: &[u8]) -> Option<libc::stat> {
+fn stat_at(fd: i32, path: &[u8]) -> Option<libc::stat> {
     // SAFETY: the kernel fills a buffer of ours, for which zeroes are valid.
     unsafe {
         let mut status: libc::stat = core::mem::zeroed();
@@ -197,21 +200,21 @@ fn status(fd: i32, path: &[u8]) -> Option<libc::stat> {
 }
 
 /// Opens a file whose path ends in NUL; negative if that fails.
-fn open(path: &[u8], flags: i32) -> i32 {
+fn open_cloexec(path: &[u8], flags: i32) -> i32 {
     // SAFETY: a path with its end.
     unsafe { sys!(libc::SYS_open, path.as_ptr(), flags | libc::O_CLOEXEC, 0i32) as i32 }
 }
 
 /// Reads a whole file whose size is not known in advance, such as one in `/proc`.
-fn contents(path: &CStr) -> Option<Vec<u8>> {
-    const CHUNK: usize = 16 << 10;
-    let fd = open(path.to_bytes_with_nul(), libc::O_RDONLY);
+fn read_whole_file(path: &CStr) -> Option<Vec<u8>> {
+    const READ_CHUNK_BYTES: usize = 16 << 10;
+    let fd = open_cloexec(path.to_bytes_with_nul(), libc::O_RDONLY);
     let mut text = Vec::new();
     let complete = loop {
         let len = text.len();
-        text.resize(len + CHUNK, 0);
+        text.resize(len + READ_CHUNK_BYTES, 0);
         // SAFETY: the room that was just made.
-        let got = unsafe { sys!(libc::SYS_read, fd, text.as_mut_ptr().add(len), CHUNK) };
+        let got = unsafe { sys!(libc::SYS_read, fd, text.as_mut_ptr().add(len), READ_CHUNK_BYTES) };
         text.truncate(len + got.max(0) as usize);
         if got <= 0 {
             break got == 0;
@@ -223,7 +226,7 @@ fn contents(path: &CStr) -> Option<Vec<u8>> {
 }
 
 /// Connects to the socket at a path that ends in NUL; negative if that fails.
-fn connect(path: &[u8]) -> i32 {
+fn connect_unix_socket(path: &[u8]) -> i32 {
     let address = [&(libc::AF_UNIX as u16).to_ne_bytes(), path].concat();
     // SAFETY: a `sockaddr_un` with its length.
     unsafe {

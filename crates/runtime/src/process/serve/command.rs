@@ -9,7 +9,7 @@ use libc::c_char;
 
 /// `struct prctl_mm_map`, by which the kernel knows what `/proc/self/cmdline` and `/proc/self/environ` hold.
 #[repr(C)]
-struct MemoryMap {
+struct PrctlMmMap {
     /// The bounds of the code and of the data, and the start of the heap.
     segments: [u64; 5],
     heap_end: u64,
@@ -27,10 +27,10 @@ pub struct Command {
     lists: *mut *const c_char,
     /// The address of the first argument string. All other strings follow it directly.
     start: *mut u8,
-    /// The number of arguments, and (`arguments_len`) their total length in bytes.
+    /// The number of arguments. The next field is their total length in bytes.
     arguments: usize,
     arguments_len: usize,
-    map: Option<MemoryMap>,
+    map: Option<PrctlMmMap>,
 }
 
 impl Command {
@@ -45,7 +45,7 @@ impl Command {
                 start: (*arguments).cast_mut().cast(),
                 arguments: strings.clone().count(),
                 arguments_len: strings.map(|string| c_string(string).len() + 1).sum(),
-                map: memory_map(),
+                map: read_mm_map_from_proc(),
             }
         }
     }
@@ -59,27 +59,28 @@ impl Command {
         unsafe {
             let strings = core::slice::from_raw_parts_mut(self.start, len);
             fill(strings) && {
-                self.list(strings);
-                self.tell_kernel(strings)
+                self.update_argv_and_envp_pointers(strings);
+                self.update_proc_cmdline(strings)
             }
         }
     }
 
-    /// Like `replace`, but copies from `strings` and does not update the files under `/proc`, since `tell_kernel` has already done that.
+    /// Like `replace`, but copies the new arguments and environment from `strings`. Does not update the files under `/proc`, since
+    /// `update_proc_cmdline` has already done that.
     ///
     /// # Safety
     /// As for [`Command::replace`].
-    pub unsafe fn place(&mut self, strings: &[u8]) {
+    pub unsafe fn copy_strings_to_stack(&mut self, strings: &[u8]) {
         // SAFETY: the caller's promise.
         unsafe {
             let own = core::slice::from_raw_parts_mut(self.start, strings.len());
             own.copy_from_slice(strings);
-            self.list(own);
+            self.update_argv_and_envp_pointers(own);
         }
     }
 
     /// Makes the argument and environment lists point to these strings, which are already in place on the stack.
-    unsafe fn list(&mut self, strings: &[u8]) {
+    unsafe fn update_argv_and_envp_pointers(&mut self, strings: &[u8]) {
         let mut entry = self.lists;
         for string in strings.split_inclusive(|byte| *byte == 0) {
             // SAFETY: the lists have an entry for each string, and a null pointer between them.
@@ -94,11 +95,11 @@ impl Command {
         }
     }
 
-    /// Makes the files under `/proc` agree with these strings. Returns whether that worked.
+    /// Makes `/proc/self/cmdline` and `/proc/self/environ` agree with these argument and environment strings. Returns whether that worked.
     ///
     /// # Safety
     /// As for [`Command::replace`].
-    pub unsafe fn tell_kernel(&mut self, strings: &[u8]) -> bool {
+    pub unsafe fn update_proc_cmdline(&mut self, strings: &[u8]) -> bool {
         let arguments = strings.split_inclusive(|byte| *byte == 0).take(self.arguments);
         let arguments_len = arguments.map(<[u8]>::len).sum();
         let has_moved = core::mem::replace(&mut self.arguments_len, arguments_len) != arguments_len;
@@ -110,26 +111,26 @@ impl Command {
             // SAFETY: those strings, which have this length.
             unsafe { core::ptr::copy_nonoverlapping(strings.as_ptr(), map.arguments[0] as *mut u8, strings.len()) };
         }
-        !has_moved || map.set(arguments_len as u64)
+        !has_moved || map.set_arguments_end(arguments_len as u64)
     }
 }
 
-impl MemoryMap {
+impl PrctlMmMap {
     /// Tells the kernel where the arguments end. This needs no privilege.
-    fn set(&mut self, arguments_len: u64) -> bool {
+    fn set_arguments_end(&mut self, arguments_len: u64) -> bool {
         self.arguments[1] = self.arguments[0] + arguments_len;
         self.environment[0] = self.arguments[1];
         // SAFETY: asks for the end of the heap, and passes a structure with its size.
         unsafe {
             self.heap_end = sys!(libc::SYS_brk, 0usize) as u64;
-            let (map, size) = (&raw const *self, size_of::<MemoryMap>());
+            let (map, size) = (&raw const *self, size_of::<PrctlMmMap>());
             sys!(libc::SYS_prctl, libc::PR_SET_MM, libc::PR_SET_MM_MAP, map, size, 0usize) == 0
         }
     }
 }
 
-/// Reads the memory map of this process from `/proc/self/stat`.
-fn memory_map() -> Option<MemoryMap> {
+/// Reads the bounds of this process's code, data, stack, arguments and environment from `/proc/self/stat`.
+fn read_mm_map_from_proc() -> Option<PrctlMmMap> {
     let mut text = [0u8; 2048];
     // SAFETY: a terminated path, and a buffer and a descriptor of ours.
     let len = unsafe {
@@ -153,7 +154,7 @@ fn memory_map() -> Option<MemoryMap> {
             .ok()
             .filter(|at| *at != 0)
     };
-    Some(MemoryMap {
+    Some(PrctlMmMap {
         segments: [field(26)?, field(27)?, field(45)?, field(46)?, field(47)?],
         heap_end: 0,
         stack: field(28)?,

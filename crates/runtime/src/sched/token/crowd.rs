@@ -1,6 +1,6 @@
 //! Scheduling among very many live threads: the policy chooses from a window of them.
 //!
-//! A pass over all threads at each decision makes a run quadratic in its threads. Above [`CROWD`] live threads the
+//! A pass over all threads at each decision makes a run quadratic in its threads. Above [`MAX_THREADS_WITHOUT_SUBSET`] live threads the
 //! policy is shown only those that ran or were created lately, those that are paused at a target, and one more at each
 //! decision, which a cursor finds on its way round all threads. So every thread that can run is shown again and again.
 //! The cursor goes the whole way only when nobody in the window has work to do.
@@ -9,30 +9,32 @@
 
 use crate::base::held::{Held, Shared};
 use crate::os::clock;
-use crate::thread::table::Threads;
+use crate::thread::table::ThreadTable;
 use crate::thread::{Thread, table};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::Cause;
 
-/// The maximum number of live threads for which the policy is shown all threads, and not just a window of them.
-const CROWD: usize = 256;
-/// The number of threads in the window that the policy chooses from, not counting those that are paused at a target.
-const WINDOW: usize = 32;
-/// The maximum number of threads that the cursor passes in one decision, if some thread in the window has work to do.
-const STRIDE: usize = 16;
+/// The maximum number of live threads for which the policy is shown all threads, and not just a subset of them.
+const MAX_THREADS_WITHOUT_SUBSET: usize = 256;
+/// The number of threads in the subset that the policy chooses from, not counting those that are paused at a statement that the run is
+/// directed at.
+const THREAD_SUBSET_SIZE: usize = 32;
+/// The maximum number of threads that the round-robin scan for further runnable threads examines in one decision, if some thread that the
+/// policy can already choose has work to do.
+const MAX_THREADS_SCANNED_PER_PICK: usize = 16;
 
-struct Crowd {
+struct ThreadSubsetSelector {
     /// The threads that the policy chooses from, the least recently admitted first. Empty while the policy is shown all threads.
     window: Vec<ThreadId>,
-    /// The thread that the cursor looked at last.
+    /// The thread that the round-robin scan for runnable threads examined last.
     cursor: ThreadId,
     /// The number of threads that had been created at the last decision.
     created: u32,
 }
 
-static STATE: Held<Crowd> = Held::new(Crowd {
+static THREAD_SUBSET_SELECTOR: Held<ThreadSubsetSelector> = Held::new(ThreadSubsetSelector {
     window: Vec::new(),
     cursor: ThreadId::MAIN,
     created: 0,
@@ -41,7 +43,7 @@ static STATE: Held<Crowd> = Held::new(Crowd {
 /// The number of threads in a wait that a descriptor or another process may end. If it is 0, no thread needs to be checked for that.
 pub static WAITING_OUTSIDE: Shared<Cell<u32>> = Shared::cell(0);
 
-fn is_paused(t: &Thread) -> bool {
+fn is_paused_before_memory_access(t: &Thread) -> bool {
     matches!(t.next.get(), Operation::Access(_) | Operation::Part(_))
 }
 
@@ -49,45 +51,52 @@ fn is_paused(t: &Thread) -> bool {
 /// that `needed` returns. `needed` returns `None` if the policy needs all threads.
 #[inline]
 pub fn window(
-    threads: &Threads,
+    threads: &ThreadTable,
     running: ThreadId,
     cause: Cause,
     needed: impl FnOnce() -> Option<Vec<ThreadId>>,
 ) -> Option<Vec<&'static Thread>> {
-    let crowd = &mut *STATE.borrow_mut();
-    let Some(needed) = (table::live() > CROWD).then(needed).flatten() else {
+    let crowd = &mut *THREAD_SUBSET_SELECTOR.borrow_mut();
+    let Some(needed) = (table::live() > MAX_THREADS_WITHOUT_SUBSET).then(needed).flatten() else {
         crowd.window.clear();
         return None;
     };
-    Some(crowd.select(threads, running, cause, needed))
+    Some(crowd.select_candidate_threads(threads, running, cause, needed))
 }
 
-impl Crowd {
-    fn select(
+impl ThreadSubsetSelector {
+    fn select_candidate_threads(
         &mut self,
-        threads: &Threads,
+        threads: &ThreadTable,
         running: ThreadId,
         cause: Cause,
         needed: Vec<ThreadId>,
     ) -> Vec<&'static Thread> {
         if self.window.is_empty() {
-            self.window
-                .extend(threads.iter().filter(|t| is_paused(t)).map(|t| t.id));
+            self.window.extend(
+                threads
+                    .iter()
+                    .filter(|t| is_paused_before_memory_access(t))
+                    .map(|t| t.id),
+            );
         }
         let count = threads.count();
-        let newest = core::mem::replace(&mut self.created, count).max(count - WINDOW as u32 / 2)..count;
+        let newest = core::mem::replace(&mut self.created, count).max(count - THREAD_SUBSET_SIZE as u32 / 2)..count;
         for thread in newest.map(ThreadId).chain(needed).chain([running]) {
-            self.admit(thread);
+            self.add_to_subset(thread);
         }
-        self.evict(threads);
+        self.evict_ended_and_oldest(threads);
         let now = clock::now();
         // A directed policy holds back a paused thread, and one that ends the process, as long as others have work.
-        let has_work =
-            |t: &Thread| !is_paused(t) && t.next.get() != Operation::End && (t.id != running || cause == Cause::Point);
+        let has_work = |t: &Thread| {
+            !is_paused_before_memory_access(t)
+                && t.next.get() != Operation::End
+                && (t.id != running || cause == Cause::Point)
+        };
         let mut members = self.window.iter().filter_map(|id| threads.get(*id));
         let mut work = members.any(|t| t.enabled(now) && has_work(t));
-        for (passed, t) in threads.after(self.cursor).enumerate() {
-            if work && passed >= STRIDE {
+        for (passed, t) in threads.round_robin_after(self.cursor).enumerate() {
+            if work && passed >= MAX_THREADS_SCANNED_PER_PICK {
                 break;
             }
             self.cursor = t.id;
@@ -104,22 +113,23 @@ impl Crowd {
         ids.iter().filter_map(|id| threads.get(*id)).collect()
     }
 
-    fn admit(&mut self, thread: ThreadId) {
+    fn add_to_subset(&mut self, thread: ThreadId) {
         self.window.retain(|known| *known != thread);
         self.window.push(thread);
     }
 
-    /// Removes the threads that ended, and the oldest of those that are not paused.
-    fn evict(&mut self, threads: &Threads) {
+    /// Removes threads from the subset that the policy chooses from: those that have ended, and the oldest excess ones that are not paused
+    /// at a target statement.
+    fn evict_ended_and_oldest(&mut self, threads: &ThreadTable) {
         self.window
             .retain(|id| threads.get(*id).is_some_and(|t| !t.ended.get()));
-        let stays = |id: &ThreadId| threads.get(*id).is_some_and(is_paused);
+        let stays = |id: &ThreadId| threads.get(*id).is_some_and(is_paused_before_memory_access);
         let mut excess = self
             .window
             .iter()
             .filter(|id| !stays(id))
             .count()
-            .saturating_sub(WINDOW);
+            .saturating_sub(THREAD_SUBSET_SIZE);
         self.window.retain(|id| {
             let goes = excess > 0 && !stays(id);
             excess -= usize::from(goes);

@@ -6,14 +6,14 @@ use crate::sched::state::Scheduler;
 use crate::sched::{runaway, stall, stuck};
 use crate::thread::wait::Wait;
 use crate::thread::{NEVER, table};
-use deadheat_model::cost::{Counts, StartUp};
+use deadheat_model::cost::{RunCostCounters, StartUp};
 use deadheat_wire::extension::Ending;
 
 /// The real time, in nanoseconds, that a run waits for an outside event before it is treated as possibly stuck.
 pub const LONG_WAIT: u64 = 1_000_000_000;
 
 impl Scheduler {
-    /// Whether all that can wake a thread is inside this process.
+    /// Whether everything that can wake a thread is inside this process, so that no other process or network peer can end a wait.
     pub(super) fn is_closed(&self) -> bool {
         !self.others.get() && !peer::present() && self.reach() < Reach::Outside
     }
@@ -30,7 +30,7 @@ impl Scheduler {
             wait => wait.external(),
         };
         let may_serve = reach > Reach::Run || signals::may_come() || table::threads().any(awaits_signal);
-        let is_deadlock = !may_serve || self.ending.get().expected().is_some();
+        let is_deadlock = !may_serve || self.ending.get().expected_nanos_and_hang_factor().is_some();
         let is_served = matches!(self.ending.get(), Ending::Bounded { .. }) && table::all().count() > 1;
         if !is_deadlock && !is_served {
             return;
@@ -52,49 +52,50 @@ impl Scheduler {
 
     /// Whether the earliest deadline can be ignored, because only timeouts are left that are far longer than the whole program should take.
     pub(super) fn only_watchdogs_wait(&self, deadline: u64) -> bool {
-        (stall::DISTANT..NEVER).contains(&deadline.saturating_sub(clock::now()))
-            && matches!(self.ending.get().expected(), Some((virtual_ns, _)) if virtual_ns < stall::DISTANT)
+        (stall::DISTANT_DEADLINE_NS..NEVER).contains(&deadline.saturating_sub(clock::now()))
+            && matches!(self.ending.get().expected_nanos_and_hang_factor(), Some((virtual_ns, _)) if virtual_ns < stall::DISTANT_DEADLINE_NS)
             && timers::signal_deadline().min(timers::descriptor_deadline()) == NEVER
             && table::threads().all(|t| t.wait.get() != Wait::Sleep)
             && table::threads().any(|t| t.deadline.get() == NEVER)
     }
 
-    /// Ends the run if it is a partial deadlock.
+    /// Ends the run if it is a partial deadlock, in which some threads are blocked while the others only repeat themselves, or a livelock.
     #[inline]
     pub(super) fn end_if_stalled(&self) {
-        if let Some(blocked) = stall::blocked_threads()
+        if let Some(blocked) = stall::blocked_threads_if_hung()
             && self.is_closed()
         {
             stuck::stalled(&blocked);
         }
     }
 
-    /// The periodic checks of a long run, made at step `next_look`: step and cost limits, thread snapshots, runaway loops and deadlines.
+    /// Makes the periodic checks of a long run, at the scheduling point `next_look`: limits on steps and cost, recording the threads'
+    /// stacks, endless loops, and deadlines.
     #[cold]
     pub(super) fn look_at_long_run(&self) {
         let (step, max_cost) = (self.step.get(), self.max_cost.get());
-        if step >= self.last_step.get() || max_cost > 0 && self.cost() >= max_cost {
+        if step >= self.last_step.get() || max_cost > 0 && self.estimated_cost_so_far() >= max_cost {
             ending::end_early();
         }
-        if step >= self.next_snapshot.get() {
+        if step >= self.next_thread_snapshot_step.get() {
             // A thread that only sleeps has no other heartbeat.
             crate::base::report::heartbeat(step);
             stuck::snapshot();
-            self.next_snapshot.set(step.saturating_mul(2));
-            if let Some(operations) = runaway::look().filter(|_| self.is_closed()) {
+            self.next_thread_snapshot_step.set(step.saturating_mul(2));
+            if let Some(operations) = runaway::check_for_runaway_loop().filter(|_| self.is_closed()) {
                 stuck::hang(operations);
             }
         }
-        if step >= self.next_hurry.get() {
-            self.next_hurry.set(step + super::HEARTBEAT_STEPS);
-            self.end_nearest_wait();
+        if step >= self.next_forced_timeout_step.get() {
+            self.next_forced_timeout_step.set(step + super::HEARTBEAT_STEPS);
+            self.skip_to_nearest_deadline();
         }
-        self.plan_next_look();
+        self.schedule_next_periodic_check();
     }
 
     /// Advances the clock to the nearest deadline. A loop that polls under a mutex does not count as idle, and would otherwise need a
     /// million rounds for each second that another thread sleeps.
-    fn end_nearest_wait(&self) {
+    fn skip_to_nearest_deadline(&self) {
         let now = clock::now();
         let is_allowed = self.is_closed() && self.stalls.left().is_none() && !clock::is_real();
         if let Some(near) = self.near_deadline().filter(|near| is_allowed && *near > now) {
@@ -103,24 +104,27 @@ impl Scheduler {
         }
     }
 
-    fn plan_next_look(&self) {
+    fn schedule_next_periodic_check(&self) {
         let for_cost = match self.max_cost.get() {
-            0 => self.next_hurry.get(),
+            0 => self.next_forced_timeout_step.get(),
             _ => 0,
         };
-        self.next_look
-            .set(for_cost.min(self.next_snapshot.get()).min(self.last_step.get()));
+        self.next_look.set(
+            for_cost
+                .min(self.next_thread_snapshot_step.get())
+                .min(self.last_step.get()),
+        );
     }
 
-    /// The cost of this process so far.
-    fn cost(&self) -> u64 {
-        self.counts()
-            .cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
+    /// The cost of this process so far: a deterministic estimate of its running time, computed from counted events.
+    fn estimated_cost_so_far(&self) -> u64 {
+        self.event_counts_for_cost()
+            .run_cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
     }
 
-    fn counts(&self) -> Counts {
-        let counts = Counts {
-            rare: crate::base::work::rare().unwrap_or_default(),
+    fn event_counts_for_cost(&self) -> RunCostCounters {
+        let counts = RunCostCounters {
+            rare: crate::base::work::rare_event_counters().unwrap_or_default(),
             threads: table::all().count().into(),
             steps: self.step.get(),
             switches: self.trail.switched.get(),
@@ -129,23 +133,25 @@ impl Scheduler {
             needs_restart: false,
             is_interpreted: crate::base::python::is_on(),
             sites: 0,
-            atomics: crate::base::work::atomic_variables(),
-            work: crate::base::work::total(),
+            atomics: crate::base::work::peak_atomic_variable_count(),
+            work: crate::base::work::work_counters(),
             start_up: self.start_up.get(),
         };
-        counts.discounting(crate::base::work::repeated_steps())
+        counts.with_fast_path_discount(crate::base::work::batched_scheduling_points())
     }
 
     /// Makes the run end after about this many further scheduling points at the latest.
     pub fn end_within(&self, steps: u64) {
         self.last_step
             .update(|last| last.min(self.step.get().saturating_add(steps)));
-        self.plan_next_look();
+        self.schedule_next_periodic_check();
     }
 
     /// Called when the program creates its first thread. Records the cost of the start-up, and applies the plan's step and cost limits.
-    pub fn bound_from_here(&self) {
-        if let Some(mut start_up) = StartUp::of(&self.counts()).filter(|_| !self.others.get()) {
+    pub fn start_step_and_cost_limits(&self) {
+        if let Some(mut start_up) =
+            StartUp::if_worth_forking(&self.event_counts_for_cost()).filter(|_| !self.others.get())
+        {
             // Runs cannot share a socket, so each of them makes such a start-up again.
             if crate::base::work::has_bound_socket() {
                 start_up.costs = [0; 2];
@@ -163,10 +169,10 @@ impl Scheduler {
             self.last_step.set(self.step.get().saturating_add(steps));
         }
         if let Some(steps @ 1..) = extension.map(|extension| extension.third.hurries_after) {
-            self.next_hurry.set(self.step.get().saturating_add(steps));
+            self.next_forced_timeout_step.set(self.step.get().saturating_add(steps));
         }
         self.max_cost
             .set(extension.map_or(0, |extension| extension.third.max_cost));
-        self.plan_next_look();
+        self.schedule_next_periodic_check();
     }
 }

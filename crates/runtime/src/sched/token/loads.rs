@@ -9,9 +9,9 @@ use crate::thread::{Thread, table};
 
 impl Scheduler {
     /// How many atomic loads the thread may now pass without a scheduling decision; `None` if this run never allows that.
-    pub fn spare_loads(&self, t: &Thread) -> Option<u32> {
-        if self.quiet.granted.get() > self.quiet.left.get() {
-            self.settle_quiet();
+    pub fn loads_before_next_decision(&self, t: &Thread) -> Option<u32> {
+        if self.decision_free_points.granted.get() > self.decision_free_points.left.get() {
+            self.report_skipped_decisions_to_policy();
         }
         let policy = self.policy.borrow();
         let policy = policy.as_ref()?;
@@ -35,7 +35,7 @@ impl Scheduler {
 
     /// Accounts for loads that were passed without a scheduling decision. `details` has what each adds to the schedule's hash.
     #[inline]
-    pub fn account_loads(&self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
+    pub fn account_for_batched_loads(&self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
         let (count, id, mut hash) = (details.len() as u32, t.id, self.trail.hash.get());
         if count == 0 {
             return;
@@ -44,7 +44,7 @@ impl Scheduler {
         self.trail.hash.set(hash);
         self.step.update(|old| old + u64::from(count));
         clock::ticks(count.into());
-        crate::base::work::batch(count);
+        crate::base::work::count_batched_points(count);
         let is_asked = table::live() > 1;
         if is_asked && self.restless.get() {
             self.picks.set(self.picks.get().wrapping_add(count));

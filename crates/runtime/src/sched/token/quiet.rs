@@ -2,7 +2,7 @@
 //!
 //! The policy says how many points the running thread may pass. Those are counted and hashed at once, and the policy learns of them
 //! before it is next used. So the schedule and its hash are the same with and without this path. The edge search does not see them,
-//! so where it observes, they are only those at [hot locations](crate::sched::search::is_hot).
+//! so where it observes, they are only those at [hot locations](crate::sched::search::can_search_skip_operation).
 
 use crate::base::held::RefMut;
 use crate::os::{clock, signals};
@@ -13,44 +13,44 @@ use crate::thread::{Thread, table};
 use deadheat_model::{Operation, SiteKind};
 use deadheat_schedule::{AnyPolicy, Passed, Search, Touch};
 
-/// The number of scheduling points at the start of a run that the edge search sees without exception.
-const OBSERVED_STEPS: u64 = 1 << 16;
+/// The number of scheduling points at the start of a run that the search for conflicting operations sees without exception.
+const FULLY_OBSERVED_INITIAL_STEPS: u64 = 1 << 16;
 
 impl Scheduler {
     /// The policy, after reporting to it all points that were passed without a decision. The thread's next point asks the policy again.
     #[inline(always)]
     pub fn policy(&self) -> RefMut<'_, Option<AnyPolicy>> {
-        if self.quiet.granted.get() > 0 {
-            self.settle_quiet();
-            self.quiet.granted.set(0);
-            self.quiet.left.set(0);
+        if self.decision_free_points.granted.get() > 0 {
+            self.report_skipped_decisions_to_policy();
+            self.decision_free_points.granted.set(0);
+            self.decision_free_points.left.set(0);
         }
         self.policy.borrow_mut()
     }
 
-    /// The search layer of the policy, if it has one.
+    /// The layer of the policy that observes and reverses conflicting operations of threads, if the policy has one.
     #[inline]
     pub fn search(&self) -> Option<RefMut<'_, Search>> {
         self.policy().filter_map(|policy| policy.as_mut()?.search())
     }
 
-    /// The policy's search layer, without first reporting the points passed without a decision. For notifications that do not depend on
-    /// them.
+    /// The policy's layer that observes conflicting operations, without first reporting to it the scheduling points that were passed
+    /// without a decision. For notifications that do not depend on those.
     #[inline]
-    pub fn unsettled_search(&self) -> Option<RefMut<'_, Search>> {
+    pub fn search_policy_without_catching_up(&self) -> Option<RefMut<'_, Search>> {
         self.policy.borrow_mut().filter_map(|policy| policy.as_mut()?.search())
     }
 
     /// Reports to the policy the points that were passed without a decision. The thread may still pass the remaining ones that were
     /// granted.
     #[inline(never)]
-    pub(super) fn settle_quiet(&self) {
-        let quiet = &self.quiet;
+    pub(super) fn report_skipped_decisions_to_policy(&self) {
+        let quiet = &self.decision_free_points;
         let passed = Passed {
             points: quiet.granted.replace(quiet.left.get()) - quiet.left.get(),
             continues: quiet.continues.take(),
-            touches: quiet.touches.take(),
-            last: quiet.last.get(),
+            object_accesses: quiet.touches.take(),
+            last_object: quiet.last.get(),
             is_asked: !quiet.is_alone.get(),
         };
         if passed.is_asked && self.restless.get() {
@@ -69,45 +69,51 @@ impl Scheduler {
     /// Disables quiet points (those passed without a decision) from now on, because an observer needs to see every scheduling point.
     pub fn watch_every_point(&self) {
         self.end_quiet_points();
-        self.quiet.is_off.set(true);
+        self.decision_free_points.is_off.set(true);
     }
 
     /// Called after an ordinary scheduling point. Lets the thread pass further points without a decision, if that is allowed.
     #[inline(always)]
     pub(super) fn grant_quiet(&self, t: &Thread) {
-        if self.searches.get() && !self.quiet.is_off.get() && (self.step.get() >= OBSERVED_STEPS || !search::observes())
+        if self.searches.get()
+            && !self.decision_free_points.is_off.get()
+            && (self.step.get() >= FULLY_OBSERVED_INITIAL_STEPS || !search::observes())
         {
-            self.grant(t);
+            self.refill_decision_skip_budget(t);
         }
     }
 
     #[inline(never)]
-    fn grant(&self, t: &Thread) {
+    fn refill_decision_skip_budget(&self, t: &Thread) {
         let may_pass = self.policy().as_ref().is_some_and(AnyPolicy::may_pass_quietly);
         let may_pass = may_pass && !self.alone.get() && !crate::base::python::is_on();
-        let points = may_pass.then(|| self.spare_loads(t)).flatten().unwrap_or(0);
-        self.quiet.granted.set(points);
-        self.quiet.left.set(points);
-        self.quiet.is_alone.set(table::live() == 1);
+        let points = may_pass
+            .then(|| self.loads_before_next_decision(t))
+            .flatten()
+            .unwrap_or(0);
+        self.decision_free_points.granted.set(points);
+        self.decision_free_points.left.set(points);
+        self.decision_free_points.is_alone.set(table::live() == 1);
     }
 
-    /// Whether the thread may pass its next scheduling point without a decision, provided that the edge search does not need to see it.
+    /// Whether the thread may pass its next scheduling point without a decision, provided that the search for conflicting operations does
+    /// not need to see it.
     #[inline(always)]
-    pub fn has_quiet_point(&self, t: &Thread) -> bool {
-        self.quiet.left.get() > 0 && t.keep.get() == 0 && !signals::arrived()
+    pub fn can_skip_next_decision(&self, t: &Thread) -> bool {
+        self.decision_free_points.left.get() > 0 && t.keep.get() == 0 && !signals::arrived()
     }
 
     /// Whether the running thread was the only live one when it was allowed to pass scheduling points without a decision.
     #[inline(always)]
-    pub fn is_quiet_alone(&self) -> bool {
-        self.quiet.is_alone.get()
+    pub fn was_alone_when_skipping_began(&self) -> bool {
+        self.decision_free_points.is_alone.get()
     }
 
     /// Passes one scheduling point without a decision. `detail` is what it adds to the schedule's hash, or `None` for an
-    /// [`Operation::Continue`]. `object` is the object of an operation that the edge search would have observed.
+    /// [`Operation::Continue`]. `object` is the object of an operation that the search for conflicting operations would have observed.
     #[inline(always)]
-    pub fn pass_quiet_point(&self, t: &Thread, detail: Option<u64>, object: Option<u64>) {
-        let quiet = &self.quiet;
+    pub fn pass_point_without_decision(&self, t: &Thread, detail: Option<u64>, object: Option<u64>) {
+        let quiet = &self.decision_free_points;
         if let Some(object) = object {
             quiet.touches.update(|count| count + 1);
             quiet.last.set(object);
@@ -128,16 +134,17 @@ impl Scheduler {
             next,
             Operation::Atomic(_) | Operation::Acquire(..) | Operation::Release(..) | Operation::Continue
         );
-        if !may_be_quiet || !self.has_quiet_point(t) {
+        if !may_be_quiet || !self.can_skip_next_decision(t) {
             return false;
         }
-        let is_observed = |touch: &Touch| !self.is_quiet_alone() || search::may_follow_ended_thread(t, *touch);
-        let touch = Touch::of(next).filter(|touch| search::observes() && is_observed(touch));
-        if touch.is_some_and(|touch| !search::is_hot(t, next, touch)) {
+        let is_observed =
+            |touch: &Touch| !self.was_alone_when_skipping_began() || search::may_conflict_with_ended_thread(t, *touch);
+        let touch = Touch::of_operation(next).filter(|touch| search::observes() && is_observed(touch));
+        if touch.is_some_and(|touch| !search::can_search_skip_operation(t, next, touch)) {
             return false;
         }
         let detail = (!matches!(next, Operation::Continue)).then(|| Trail::detail(next));
-        self.pass_quiet_point(t, detail, touch.map(|touch| touch.object));
+        self.pass_point_without_decision(t, detail, touch.map(|touch| touch.object));
         if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
             progress();
         }

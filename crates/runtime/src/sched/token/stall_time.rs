@@ -12,29 +12,29 @@ use crate::sched::state::{Scheduler, scheduler};
 use crate::thread::wait::Wait;
 use crate::thread::{Thread, table};
 
-/// Updates the stall time when the running thread reads a clock.
+/// Called when the running thread reads a clock. Updates the stall time: the virtual time that has passed while another thread could run.
 pub fn clock_read(t: &Thread) {
     let s = scheduler();
     // A look visits every thread, so looks are as many ticks apart as there are threads.
-    if clock::worked() - s.stalls.last_look.get() >= table::live() as u64 * clock::TICK {
+    if clock::worked() - s.stalls.work_at_last_time_read.get() >= table::live() as u64 * clock::TICK {
         s.look_at_time(t);
     }
 }
 
 impl Scheduler {
-    /// Updates the stall time when the running thread observes the time: it reads a clock, begins a timed wait, or finds that one has
-    /// expired.
+    /// Updates the stall time (virtual time that has passed while another thread could run) when the running thread observes the time: it
+    /// reads a clock, begins a timed wait, or finds that one has expired.
     pub(super) fn look_at_time(&self, own: &Thread) {
         let is_contended = table::threads().any(|t| t.id != own.id && t.wait.get().holds(t));
         let (stalls, worked) = (&self.stalls, clock::worked());
         if is_contended && stalls.was_contended.get() {
-            stalls.add_work(worked - stalls.last_look.get());
+            stalls.add_work(worked - stalls.work_at_last_time_read.get());
         }
-        stalls.last_look.set(worked);
+        stalls.work_at_last_time_read.set(worked);
         stalls.was_contended.set(is_contended);
     }
 
-    /// Whether a thread that can run has not idled since the last progress: it computes, or it did not get the token.
+    /// Whether some runnable thread has neither yielded nor spun since the last progress, because it computes or was not scheduled.
     pub(super) fn has_work(&self) -> bool {
         let has_idled = |t: &Thread| {
             matches!(t.wait.get(), Wait::Spin(..)) || t.idle_since.get() == self.idle_since.get() && t.idled.get() > 0

@@ -8,7 +8,7 @@ use crate::thread::wait::Wait;
 use crate::thread::{NEVER, Thread, table};
 
 /// An alarm with a handler that is set for fewer nanoseconds than this is taken to be a timer, not a time limit.
-const SHORTEST_HANDLED: u64 = 1_000_000_000;
+const MIN_TIME_LIMIT_ALARM_NS: u64 = 1_000_000_000;
 
 impl Scheduler {
     /// Called when no thread can run and time is about to jump to `deadline`. If that is a test's alarm, checks for a deadlock or hang.
@@ -36,13 +36,13 @@ impl Scheduler {
         match signals::handler(libc::SIGALRM).address {
             libc::SIG_DFL if is_deadlock => stuck::deadlock(),
             libc::SIG_DFL => {
-                if let Some(blocked) = stall::blocked_at_time_limit() {
+                if let Some(blocked) = stall::deadlocked_threads_at_fatal_alarm() {
                     stuck::stalled(&blocked);
                 }
             }
             libc::SIG_IGN => {}
             // The handler may wake a thread. The record counts only if the process fails before the handler returns.
-            _ if is_deadlock && interval == 0 && left >= SHORTEST_HANDLED => {
+            _ if is_deadlock && interval == 0 && left >= MIN_TIME_LIMIT_ALARM_NS => {
                 events::is_stuck(Stuck::Deadlock);
                 ending::expect_time_limit(true);
             }

@@ -7,32 +7,32 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::labelling::PEER_SECONDS;
-use super::labels::Bug;
-use super::mutant::operator_of;
-use super::peer::{Peer, TRIALS};
-use super::project::Language;
-use super::score::{Outcome, Outcomes};
+use super::labelling::MAX_PEER_TOOL_CPU_SECONDS;
+use super::labels::CorpusBug;
+use super::mutant::operator_from_mutant_name;
+use super::peer::{PeerTool, TRIALS_OF_STRONGEST_PEER};
+use super::project::ProjectLanguage;
+use super::score::{BugOutcomesByEffort, BugSearchOutcome};
 use super::suite::Effort;
 
-const SECONDS: [f64; 6] = [0.05, 0.1, 0.2, 0.5, 1.0, PEER_SECONDS];
-/// A bug is hard if the default effort needs more schedules than this.
-const FEW_SCHEDULES: u32 = 10;
+const CPU_SECONDS_THRESHOLDS: [f64; 6] = [0.05, 0.1, 0.2, 0.5, 1.0, MAX_PEER_TOOL_CPU_SECONDS];
+/// A bug counts as hard if deadheat, at its default effort level, needs more schedules than this to find it.
+const MAX_SCHEDULES_FOR_EASY_BUG: u32 = 10;
 
 /// A bug of the corpus, with its project and the index of its results.
-pub struct Row<'a> {
+pub struct ScoredBug<'a> {
     pub project: &'a str,
-    pub language: Language,
-    pub bug: &'a Bug,
-    /// The index of the bug in each list of outcomes.
+    pub language: ProjectLanguage,
+    pub bug: &'a CorpusBug,
+    /// The index of this bug in each list of deadheat's results, of which there is one for each seed and effort level.
     pub index: usize,
 }
 
 /// One count for each seed. It is displayed as the median, with the range if the counts differ.
 #[derive(Debug, PartialEq, Eq)]
-struct Spread(Vec<usize>);
+struct BugCountsPerSeed(Vec<usize>);
 
-impl fmt::Display for Spread {
+impl fmt::Display for BugCountsPerSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut counts = self.0.clone();
         counts.sort_unstable();
@@ -45,92 +45,118 @@ impl fmt::Display for Spread {
 }
 
 /// A set of bugs, and deadheat's outcomes on them for each seed, from which the tables are computed.
-pub struct Score<'a> {
-    pub rows: Vec<&'a Row<'a>>,
-    pub seeds: &'a [Outcomes],
+pub struct BugSetResults<'a> {
+    pub rows: Vec<&'a ScoredBug<'a>>,
+    pub seeds: &'a [BugOutcomesByEffort],
 }
 
-/// A Markdown table.
-pub fn table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+/// Formats a Markdown table with this header and these rows.
+pub fn format_markdown_table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let line = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
     let rule = format!("|---{}|\n", "|---:".repeat(head.len() - 1));
     line(head) + &rule + &rows.into_iter().map(|row| line(&row)).collect::<String>()
 }
 
 /// The CPU seconds and the number of runs that a comparison tool needed to find the bug in trial `number`. `None` if it missed the bug.
-fn trial(row: &Row<'_>, peer: Peer, number: usize) -> Option<(f64, u32)> {
+fn peer_trial_result(row: &ScoredBug<'_>, peer: PeerTool, number: usize) -> Option<(f64, u32)> {
     row.bug.trials.get(&peer)?.get(number).copied()?
 }
 
-/// The CPU seconds that both tools get for a bug: deadheat's cost for its test, up to the time limit of the other tools' trials.
-fn equal_time(outcome: &Outcome) -> f64 {
-    outcome.price.min(PEER_SECONDS)
+/// The CPU seconds that deadheat and a comparison tool each get for a bug, so that they are compared fairly: what deadheat spends on the
+/// bug's test, up to the time limit of the other tools.
+fn equal_cpu_budget_seconds(outcome: &BugSearchOutcome) -> f64 {
+    outcome.charged_cpu_seconds.min(MAX_PEER_TOOL_CPU_SECONDS)
 }
 
-fn is_found_within(outcome: &Outcome, seconds: f64) -> bool {
+fn is_found_within(outcome: &BugSearchOutcome, seconds: f64) -> bool {
     outcome.is_found && outcome.hunt.cpu_to_finding <= seconds
 }
 
-impl<'a> Score<'a> {
-    /// The score of the bugs that satisfy a condition.
-    pub fn part(&self, is_in: impl Fn(&Row<'_>) -> bool) -> Score<'a> {
-        Score {
+impl<'a> BugSetResults<'a> {
+    /// The results for only those bugs that satisfy `is_in`.
+    pub fn filter_bugs(&self, is_in: impl Fn(&ScoredBug<'_>) -> bool) -> BugSetResults<'a> {
+        BugSetResults {
             rows: self.rows.iter().copied().filter(|row| is_in(row)).collect(),
             seeds: self.seeds,
         }
     }
 
-    fn efforts(&self) -> impl Iterator<Item = Effort> + '_ {
+    fn scored_effort_levels(&self) -> impl Iterator<Item = Effort> + '_ {
         self.seeds[0].keys().copied()
     }
 
-    fn count_trials(&self, peer: Peer, counts: impl Fn(Option<(f64, u32)>) -> bool) -> Spread {
-        let count = |number| self.rows.iter().filter(|row| counts(trial(row, peer, number))).count();
-        let trials = self.rows.first().map_or(0, |row| peer.trials(row.language));
-        Spread((0..trials).map(count).collect())
+    fn count_bugs_per_peer_trial(
+        &self,
+        peer: PeerTool,
+        counts: impl Fn(Option<(f64, u32)>) -> bool,
+    ) -> BugCountsPerSeed {
+        let count = |number| {
+            self.rows
+                .iter()
+                .filter(|row| counts(peer_trial_result(row, peer, number)))
+                .count()
+        };
+        let trials = self.rows.first().map_or(0, |row| peer.trials_per_bug(row.language));
+        BugCountsPerSeed((0..trials).map(count).collect())
     }
 
     /// For each seed, the number of bugs whose outcome satisfies `counts`. That predicate also gets the number of the comparison tool's
     /// trial that is paired with the seed.
-    fn count_outcomes(&self, effort: Effort, counts: impl Fn(&Row<'_>, &Outcome, usize) -> bool) -> Spread {
-        let count = |(number, seed): (usize, &Outcomes)| {
-            let counted = |row: &&&Row<'_>| counts(row, &seed[&effort][row.index], number % TRIALS);
+    fn count_bugs_per_seed(
+        &self,
+        effort: Effort,
+        counts: impl Fn(&ScoredBug<'_>, &BugSearchOutcome, usize) -> bool,
+    ) -> BugCountsPerSeed {
+        let count = |(number, seed): (usize, &BugOutcomesByEffort)| {
+            let counted =
+                |row: &&&ScoredBug<'_>| counts(row, &seed[&effort][row.index], number % TRIALS_OF_STRONGEST_PEER);
             self.rows.iter().filter(counted).count()
         };
-        Spread(self.seeds.iter().enumerate().map(count).collect())
+        BugCountsPerSeed(self.seeds.iter().enumerate().map(count).collect())
     }
 
     /// The number of bugs that deadheat misses, and the number that the strongest comparison tool misses with the same CPU time.
-    fn misses_at_equal_time(&self, effort: Effort) -> [Spread; 2] {
+    fn missed_bugs_at_equal_cpu_time(&self, effort: Effort) -> [BugCountsPerSeed; 2] {
         [
-            self.count_outcomes(effort, |_, outcome, _| !is_found_within(outcome, equal_time(outcome))),
-            self.count_outcomes(effort, |row, outcome, number| {
-                let found = trial(row, Peer::strongest(row.language), number);
-                found.is_none_or(|(seconds, _)| seconds > equal_time(outcome))
+            self.count_bugs_per_seed(effort, |_, outcome, _| {
+                !is_found_within(outcome, equal_cpu_budget_seconds(outcome))
+            }),
+            self.count_bugs_per_seed(effort, |row, outcome, number| {
+                let found = peer_trial_result(row, PeerTool::strongest_for_language(row.language), number);
+                found.is_none_or(|(seconds, _)| seconds > equal_cpu_budget_seconds(outcome))
             }),
         ]
     }
 
-    fn mean_cpu(&self, effort: Effort) -> f64 {
-        let of_seed = |seed: &Outcomes| self.rows.iter().map(|row| seed[&effort][row.index].price).sum::<f64>();
+    fn mean_cpu_seconds_per_test(&self, effort: Effort) -> f64 {
+        let of_seed = |seed: &BugOutcomesByEffort| {
+            self.rows
+                .iter()
+                .map(|row| seed[&effort][row.index].charged_cpu_seconds)
+                .sum::<f64>()
+        };
         self.seeds.iter().map(of_seed).sum::<f64>() / (self.seeds.len() * self.rows.len()) as f64
     }
 
     /// A table of the bugs that each tool finds within each CPU time. All bugs must have trials of these `peers`, the comparison tools.
-    pub fn curve(&self, peers: &[Peer]) -> String {
-        let line = |title: &str, of_peer: &dyn Fn(Peer) -> String, of_effort: &dyn Fn(Effort) -> String| {
-            let cells = peers.iter().copied().map(of_peer).chain(self.efforts().map(of_effort));
+    pub fn found_within_time_table(&self, peers: &[PeerTool]) -> String {
+        let line = |title: &str, of_peer: &dyn Fn(PeerTool) -> String, of_effort: &dyn Fn(Effort) -> String| {
+            let cells = peers
+                .iter()
+                .copied()
+                .map(of_peer)
+                .chain(self.scored_effort_levels().map(of_effort));
             Vec::from_iter([title.to_owned()].into_iter().chain(cells))
         };
-        let found = |effort, is_in: &dyn Fn(&Outcome) -> bool| {
-            let counts = self.count_outcomes(effort, |_, outcome, _| outcome.is_found && is_in(outcome));
+        let found = |effort, is_in: &dyn Fn(&BugSearchOutcome) -> bool| {
+            let counts = self.count_bugs_per_seed(effort, |_, outcome, _| outcome.is_found && is_in(outcome));
             counts.to_string()
         };
         let within = |limit: f64| {
             line(
                 &format!("{limit} s"),
                 &|peer| {
-                    self.count_trials(peer, |trial| trial.is_some_and(|(seconds, _)| seconds <= limit))
+                    self.count_bugs_per_peer_trial(peer, |trial| trial.is_some_and(|(seconds, _)| seconds <= limit))
                         .to_string()
                 },
                 &|effort| found(effort, &|outcome| is_found_within(outcome, limit)),
@@ -139,7 +165,7 @@ impl<'a> Score<'a> {
         let first = line(
             "the first run",
             &|peer| {
-                self.count_trials(peer, |trial| trial.is_some_and(|(_, runs)| runs == 1))
+                self.count_bugs_per_peer_trial(peer, |trial| trial.is_some_and(|(_, runs)| runs == 1))
                     .to_string()
             },
             &|effort| found(effort, &|outcome| outcome.hunt.schedules_to_finding <= 1),
@@ -147,45 +173,62 @@ impl<'a> Score<'a> {
         let whole = line("the whole effort", &|_| String::new(), &|effort| {
             found(effort, &|_| true)
         });
-        let head = line("found within", &|peer| peer.title().into(), &|effort| {
-            effort.title().into()
+        let head = line("found within", &|peer| peer.column_heading().into(), &|effort| {
+            effort.display_name().into()
         });
-        table(&head, [first].into_iter().chain(SECONDS.map(within)).chain([whole]))
+        format_markdown_table(
+            &head,
+            [first]
+                .into_iter()
+                .chain(CPU_SECONDS_THRESHOLDS.map(within))
+                .chain([whole]),
+        )
     }
 
-    /// A table of the bugs that each effort misses, beside those that the comparison tool `peer` misses with the same CPU time.
-    pub fn comparison(&self, peer: Peer) -> String {
+    /// A table of the bugs that deadheat misses at each effort level, beside those that the comparison tool `peer` misses with the same CPU
+    /// time.
+    pub fn missed_bugs_comparison_table(&self, peer: PeerTool) -> String {
         let head = [
             "effort",
             "CPU seconds a test",
             "deadheat misses",
-            &format!("{} with that time", peer.title()),
+            &format!("{} with that time", peer.column_heading()),
         ];
         let line = |effort: Effort| {
-            let [own, peers] = self.misses_at_equal_time(effort).map(|misses| misses.to_string());
+            let [own, peers] = self
+                .missed_bugs_at_equal_cpu_time(effort)
+                .map(|misses| misses.to_string());
             vec![
-                effort.title().into(),
-                format!("{:.2}", self.mean_cpu(effort)),
+                effort.display_name().into(),
+                format!("{:.2}", self.mean_cpu_seconds_per_test(effort)),
                 own,
                 peers,
             ]
         };
-        table(&head.map(String::from), self.efforts().map(line))
+        format_markdown_table(&head.map(String::from), self.scored_effort_levels().map(line))
     }
 
-    /// A table of the bugs that one effort and the strongest comparison tool miss at equal CPU time, for each group of bugs.
-    fn by_group(&self, title: &str, effort: Effort, group_of: for<'r> fn(&'r Row<'_>) -> &'r str) -> String {
+    /// A table of the bugs that deadheat, at this effort level, and the strongest comparison tool miss with equal CPU time, for each group
+    /// of bugs.
+    fn missed_bugs_by_group_table(
+        &self,
+        title: &str,
+        effort: Effort,
+        group_of: for<'r> fn(&'r ScoredBug<'_>) -> &'r str,
+    ) -> String {
         let mut sizes = BTreeMap::<&str, usize>::new();
         self.rows
             .iter()
             .for_each(|row| *sizes.entry(group_of(row)).or_default() += 1);
         let line = |(name, size): (&str, usize)| {
-            let group = self.part(|row| group_of(row) == name);
-            let [own, peers] = group.misses_at_equal_time(effort).map(|misses| misses.to_string());
+            let group = self.filter_bugs(|row| group_of(row) == name);
+            let [own, peers] = group
+                .missed_bugs_at_equal_cpu_time(effort)
+                .map(|misses| misses.to_string());
             vec![
                 name.into(),
                 size.to_string(),
-                format!("{:.2}", group.mean_cpu(effort)),
+                format!("{:.2}", group.mean_cpu_seconds_per_test(effort)),
                 own,
                 peers,
             ]
@@ -197,65 +240,69 @@ impl<'a> Score<'a> {
             "deadheat misses",
             "the strongest peer with that time",
         ];
-        table(&head.map(String::from), sizes.into_iter().map(line))
+        format_markdown_table(&head.map(String::from), sizes.into_iter().map(line))
     }
 
-    /// Two tables of the bugs that an effort misses: by mutation operator and by project.
-    pub fn details(&self, effort: Effort) -> String {
-        let operators = self.by_group("operator", effort, |row| operator_of(&row.bug.mutant));
-        operators + "\n" + &self.by_group("project", effort, |row| row.project)
+    /// Two tables of the bugs that deadheat misses at this effort level: by mutation operator and by project.
+    pub fn operator_and_project_tables(&self, effort: Effort) -> String {
+        let operators =
+            self.missed_bugs_by_group_table("operator", effort, |row| operator_from_mutant_name(&row.bug.mutant));
+        operators + "\n" + &self.missed_bugs_by_group_table("project", effort, |row| row.project)
     }
 
-    /// The number of bugs that an effort misses, or finds only after many schedules.
-    pub fn hard_bugs(&self, effort: Effort) -> String {
-        let is_hard = |outcome: &Outcome| !outcome.is_found || outcome.hunt.schedules_to_finding > FEW_SCHEDULES;
-        let count = self.count_outcomes(effort, |_, outcome, _| is_hard(outcome));
-        format!("{count} bugs need more than {FEW_SCHEDULES} schedules, or are missed.")
+    /// A sentence with the number of bugs that deadheat, at this effort level, misses or finds only after many schedules.
+    pub fn describe_hard_bug_count(&self, effort: Effort) -> String {
+        let is_hard = |outcome: &BugSearchOutcome| {
+            !outcome.is_found || outcome.hunt.schedules_to_finding > MAX_SCHEDULES_FOR_EASY_BUG
+        };
+        let count = self.count_bugs_per_seed(effort, |_, outcome, _| is_hard(outcome));
+        format!("{count} bugs need more than {MAX_SCHEDULES_FOR_EASY_BUG} schedules, or are missed.")
     }
 
-    /// For each effort and seed, a hash of the set of bugs that it found. Two scores can be compared without listing their misses.
-    pub fn digests(&self) -> String {
-        let digest = |outcomes: &[Outcome]| {
+    /// A line with a hash of the set of found bugs, for each effort level and seed. With it, two benchmark results can be compared without
+    /// listing the missed bugs.
+    pub fn format_found_bug_hashes(&self) -> String {
+        let digest = |outcomes: &[BugSearchOutcome]| {
             let mut hasher = DefaultHasher::new();
             outcomes.iter().for_each(|outcome| outcome.is_found.hash(&mut hasher));
             format!(" {:08x}", hasher.finish() as u32)
         };
         let of_effort = |effort: Effort| {
             let digests: String = self.seeds.iter().map(|seed| digest(&seed[&effort])).collect();
-            effort.title().to_owned() + &digests
+            effort.display_name().to_owned() + &digests
         };
         format!(
             "The sets of found bugs: {}.",
-            Vec::from_iter(self.efforts().map(of_effort)).join("; ")
+            Vec::from_iter(self.scored_effort_levels().map(of_effort)).join("; ")
         )
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::labels::{Tool, Trial};
-    use super::super::suite::Hunt;
+    use super::super::labels::{BugFindingTool, PeerTrialResult};
+    use super::super::suite::DeadheatTestResult;
     use super::*;
 
-    fn bug(trials: [Trial; TRIALS]) -> Bug {
-        Bug {
+    fn bug(trials: [PeerTrialResult; TRIALS_OF_STRONGEST_PEER]) -> CorpusBug {
+        CorpusBug {
             mutant: "gap:a.c:1:1".into(),
             test: "test".into(),
-            shown_by: Tool::Deadheat,
-            trials: [(Peer::Tsan23, trials.into())].into(),
+            shown_by: BugFindingTool::Deadheat,
+            trials: [(PeerTool::Tsan23, trials.into())].into(),
         }
     }
 
-    fn outcome(cpu: f64, found_after: Option<(f64, u32)>) -> Outcome {
+    fn outcome(cpu: f64, found_after: Option<(f64, u32)>) -> BugSearchOutcome {
         let (cpu_to_finding, schedules_to_finding) = found_after.unwrap_or_default();
-        Outcome {
+        BugSearchOutcome {
             is_found: found_after.is_some(),
-            price: cpu,
-            hunt: Hunt {
+            charged_cpu_seconds: cpu,
+            hunt: DeadheatTestResult {
                 cpu,
                 cpu_to_finding,
                 schedules_to_finding,
-                ..Hunt::default()
+                ..DeadheatTestResult::default()
             },
         }
     }
@@ -268,9 +315,9 @@ mod tests {
             bug([None; 3]),
             bug([Some((1.5, 90)); 3]),
         ];
-        let rows = Vec::from_iter(bugs.iter().enumerate().map(|(index, bug)| Row {
+        let rows = Vec::from_iter(bugs.iter().enumerate().map(|(index, bug)| ScoredBug {
             project: "pool",
-            language: Language::C,
+            language: ProjectLanguage::C,
             bug,
             index,
         }));
@@ -281,16 +328,20 @@ mod tests {
             outcome(0.4, Some((0.3, 25))),
             outcome(3.0, Some((2.5, 4))),
         ];
-        let seeds = [Outcomes::from([(Effort::Default, outcomes)])];
-        let score = Score {
+        let seeds = [BugOutcomesByEffort::from([(Effort::Default, outcomes)])];
+        let score = BugSetResults {
             rows: rows.iter().collect(),
             seeds: &seeds,
         };
         let curve = "\
             | found within | TSan 23 | default |\n|---|---:|---:|\n| the first run | 1 | 1 |\n| 0.05 s | 1 | 0 |\n| 0.1 s | 1 | 1 |\n\
             | 0.2 s | 1 (1–2) | 1 |\n| 0.5 s | 2 (1–2) | 2 |\n| 1 s | 2 (1–2) | 2 |\n| 2 s | 3 (2–3) | 2 |\n| the whole effort |  | 3 |\n";
-        assert_eq!(score.curve(&[Peer::Tsan23]), curve);
-        assert!(score.comparison(Peer::Tsan23).ends_with("| default | 1.00 | 2 | 2 |\n"));
-        assert!(score.hard_bugs(Effort::Default).starts_with("2 bugs"));
+        assert_eq!(score.found_within_time_table(&[PeerTool::Tsan23]), curve);
+        assert!(
+            score
+                .missed_bugs_comparison_table(PeerTool::Tsan23)
+                .ends_with("| default | 1.00 | 2 | 2 |\n")
+        );
+        assert!(score.describe_hard_bug_count(Effort::Default).starts_with("2 bugs"));
     }
 }

@@ -8,121 +8,123 @@ use std::sync::{Mutex, MutexGuard};
 use anyhow::Result;
 use rayon::prelude::*;
 
-use super::build::{Build, Launch, Workspace};
-use super::labels::{Candidate, Labels, Rejection, TestLabel, Tool};
-use super::mutant::operator_of;
-use super::peer::Peer;
-use super::repeat::{self, Pace, Series, repeat, rounded};
-use super::suite::{self, Search};
+use super::build::{BuildInstrumentation, CorpusTestCommand, ProjectBuildDirectory};
+use super::labels::{BugFindingTool, MutantRejectionReason, MutantTestPair, TestAndMutantLabels, UnmutatedTestProfile};
+use super::mutant::operator_from_mutant_name;
+use super::peer::PeerTool;
+use super::repeat::{self, RepeatedRunTotals, TestRunTime, repeat_test_until, round_up_to_four_decimals};
+use super::suite::{self, DeadheatTestOptions};
 use super::{source, speed};
 
 /// The CPU seconds after which a comparison tool's search for one bug ends.
-pub const PEER_SECONDS: f64 = 2.0;
+pub const MAX_PEER_TOOL_CPU_SECONDS: f64 = 2.0;
 /// The number of runs in which ThreadSanitizer 23 lists the races of an unmutated test.
-pub const FLOOR_RUNS: u32 = 10;
-/// A mutant is trivial if this many native runs all fail.
-const TRIVIAL_RUNS: u32 = 5;
+pub const UNMUTATED_TSAN_RUNS: u32 = 10;
+/// A mutant is rejected as too easy to find if this many native runs of its test all fail.
+const TRIVIAL_MUTANT_CHECK_RUNS: u32 = 5;
 /// The CPU seconds for which each comparison tool tries to make a test fail with a new mutant.
-const CANDIDATE_SECONDS: f64 = 0.4;
+const CPU_SECONDS_PER_NEW_MUTANT: f64 = 0.4;
 /// The CPU seconds for which an unmutated test must keep passing under each comparison tool.
-const CONTROL_SECONDS: f64 = 1.0;
+const UNMUTATED_CHECK_CPU_SECONDS: f64 = 1.0;
 /// The maximum number of tests in which one mutant is tried.
-const TESTS_PER_MUTANT: usize = 2;
+const MAX_TESTS_PER_MUTANT: usize = 2;
 
 /// The process of deciding which mutants of one project are bugs, with its results so far.
-pub struct Labelling<'a> {
-    workspace: &'a Workspace<'a>,
-    labels: Mutex<Labels>,
+pub struct MutantBugClassifier<'a> {
+    workspace: &'a ProjectBuildDirectory<'a>,
+    labels: Mutex<TestAndMutantLabels>,
 }
 
-impl<'a> Labelling<'a> {
-    /// Starts labelling a project, continuing from the labels that are committed in the repository.
-    pub fn new(workspace: &'a Workspace<'a>) -> Result<Labelling<'a>> {
-        Ok(Labelling {
+impl<'a> MutantBugClassifier<'a> {
+    /// Starts deciding which of a project's mutants are bugs, continuing from the results (labels) that are committed in the repository.
+    pub fn new(workspace: &'a ProjectBuildDirectory<'a>) -> Result<MutantBugClassifier<'a>> {
+        Ok(MutantBugClassifier {
             workspace,
-            labels: Mutex::new(Labels::load(workspace.project)?),
+            labels: Mutex::new(TestAndMutantLabels::load(workspace.project)?),
         })
     }
 
-    /// Locks and returns the labels that have been made so far.
-    pub fn labels(&self) -> MutexGuard<'_, Labels> {
+    /// Locks and returns the labels so far: what is known about the project's tests, and which of its mutants are bugs.
+    pub fn lock_labels(&self) -> MutexGuard<'_, TestAndMutantLabels> {
         self.labels.lock().expect("no thread panics with the lock")
     }
 
-    fn record(&self, change: impl FnOnce(&mut Labels)) -> Result<()> {
-        let mut labels = self.labels();
+    fn update_and_save_labels(&self, change: impl FnOnce(&mut TestAndMutantLabels)) -> Result<()> {
+        let mut labels = self.lock_labels();
         change(&mut labels);
         labels.save()
     }
 
     /// The comparison tools that decide whether a mutant is a bug: native runs, the strongest one for the language, and random sleeps.
-    fn labelling_peers(&self) -> BTreeSet<Peer> {
+    fn peer_tools_for_labelling(&self) -> BTreeSet<PeerTool> {
         [
-            Peer::Native,
-            Peer::strongest(self.workspace.project.language),
-            Peer::Sleeps,
+            PeerTool::Native,
+            PeerTool::strongest_for_language(self.workspace.project.language),
+            PeerTool::Sleeps,
         ]
         .into()
     }
 
-    /// Examines the project's new tests, and then pairs of a mutant and a test until a total of `candidates` such pairs have been labelled.
-    pub fn label(&self, candidates: usize) -> Result<()> {
-        self.label_tests()?;
-        for round in self.rounds()? {
-            let labels = self.labels();
-            let room = candidates.saturating_sub(labels.bugs().count() + labels.rejected.len());
-            let is_open = |candidate: &Candidate| {
-                !labels.is_decided(&candidate.mutant) && !labels.rejected.contains_key(candidate)
+    /// Examines the project's new tests. Then decides for further pairs of a mutant and a test whether they are bugs, until a total of
+    /// `candidates` such pairs have been decided.
+    pub fn label_tests_and_mutants(&self, candidates: usize) -> Result<()> {
+        self.label_new_unmutated_tests()?;
+        for round in self.mutant_test_pairs_by_round()? {
+            let labels = self.lock_labels();
+            let room = candidates.saturating_sub(labels.confirmed_bugs().count() + labels.rejected.len());
+            let is_open = |candidate: &MutantTestPair| {
+                !labels.is_mutant_classified(&candidate.mutant) && !labels.rejected.contains_key(candidate)
             };
-            let open: Vec<Candidate> = round.into_iter().filter(is_open).take(room).collect();
+            let open: Vec<MutantTestPair> = round.into_iter().filter(is_open).take(room).collect();
             drop(labels);
             open.into_iter()
                 .par_bridge()
-                .try_for_each(|candidate| self.search_with_peers(candidate))?;
-            self.hunt_survivors(Rejection::SurvivesPeers)?;
+                .try_for_each(|candidate| self.classify_with_peer_tools(candidate))?;
+            self.run_deadheat_on_rejected_mutants(MutantRejectionReason::SurvivesPeers)?;
         }
         Ok(())
     }
 
-    fn label_tests(&self) -> Result<()> {
-        let is_new = |test: &&String| !self.labels().tests.contains_key(*test);
+    fn label_new_unmutated_tests(&self) -> Result<()> {
+        let is_new = |test: &&String| !self.lock_labels().tests.contains_key(*test);
         let tests: Vec<&String> = self.workspace.project.tests.iter().filter(is_new).collect();
         let launches = tests
             .iter()
-            .map(|test| self.workspace.launch(Build::Deadheat, test, None));
-        let hunts = self.hunt(&launches.collect::<Result<Vec<_>>>()?)?;
+            .map(|test| self.workspace.test_command(BuildInstrumentation::Deadheat, test, None));
+        let hunts = self.run_deadheat_on_tests(&launches.collect::<Result<Vec<_>>>()?)?;
         tests.into_iter().zip(hunts).par_bridge().try_for_each(|(test, hunt)| {
-            let mut label = self.control(test)?;
+            let mut label = self.measure_unmutated_test(test)?;
             // A test that deadheat cannot check gets mutants like any other, so that the score shows it.
             label.fails_under = label
                 .fails_under
-                .or((!hunt.findings.is_empty()).then_some(Tool::Deadheat));
-            self.record(|labels| drop(labels.tests.insert(test.clone(), label)))
+                .or((!hunt.findings.is_empty()).then_some(BugFindingTool::Deadheat));
+            self.update_and_save_labels(|labels| drop(labels.tests.insert(test.clone(), label)))
         })
     }
 
     /// Runs an unmutated test under the comparison tools, to measure its run time and to see whether it fails without any mutant.
-    fn control(&self, test: &str) -> Result<TestLabel> {
-        let mut label = TestLabel {
+    fn measure_unmutated_test(&self, test: &str) -> Result<UnmutatedTestProfile> {
+        let mut label = UnmutatedTestProfile {
             test: test.into(),
-            ..TestLabel::default()
+            ..UnmutatedTestProfile::default()
         };
-        for &peer in Peer::scored(self.workspace.project.language)
+        for &peer in PeerTool::scored_for_language(self.workspace.project.language)
             .iter()
-            .chain(&[Peer::Sleeps])
+            .chain(&[PeerTool::Sleeps])
         {
-            let launch = peer.launch(self.workspace, test, None)?;
-            let pace = Pace::measure(&launch)?;
+            let launch = peer.test_command(self.workspace, test, None)?;
+            let pace = TestRunTime::measure_in_three_runs(&launch)?;
             label.pace.insert(peer, pace);
-            if !self.labelling_peers().contains(&peer) {
+            if !self.peer_tools_for_labelling().contains(&peer) {
                 continue;
             }
-            let is_finished =
-                |series: Series| series.failures > 0 || series.cpu >= CONTROL_SECONDS && series.runs >= FLOOR_RUNS;
-            if repeat(&launch, pace, is_finished)?.failures > 0 {
-                label.fails_under.get_or_insert(Tool::Peer(peer));
-                if peer == Peer::Tsan23 {
-                    label.races = races(launch, pace)?;
+            let is_finished = |series: RepeatedRunTotals| {
+                series.failures > 0 || series.cpu >= UNMUTATED_CHECK_CPU_SECONDS && series.runs >= UNMUTATED_TSAN_RUNS
+            };
+            if repeat_test_until(&launch, pace, is_finished)?.failures > 0 {
+                label.fails_under.get_or_insert(BugFindingTool::Peer(peer));
+                if peer == PeerTool::Tsan23 {
+                    label.races = count_tsan_race_reports(launch, pace)?;
                 }
             }
         }
@@ -131,11 +133,11 @@ impl<'a> Labelling<'a> {
 
     /// The pairs of a mutant and a test to try, in rounds: each mutant with its first test, and then with its second. Within a round, the
     /// mutation operators alternate.
-    fn rounds(&self) -> Result<Vec<Vec<Candidate>>> {
+    fn mutant_test_pairs_by_round(&self) -> Result<Vec<Vec<MutantTestPair>>> {
         let mut reaching = BTreeMap::<String, Vec<String>>::new();
-        let tests: Vec<TestLabel> = self.labels().tests.values().cloned().collect();
+        let tests: Vec<UnmutatedTestProfile> = self.lock_labels().tests.values().cloned().collect();
         for label in tests.iter().filter(|label| label.fails_under.is_none()) {
-            for mutant in self.reached(label)? {
+            for mutant in self.mutants_reached_by_test(label)? {
                 reaching.entry(mutant).or_default().push(label.test.clone());
             }
         }
@@ -146,11 +148,11 @@ impl<'a> Labelling<'a> {
         let mut turns = BTreeMap::<String, u32>::new();
         mutants.sort_by_cached_key(|(mutant, _)| {
             *turns
-                .entry(operator_of(mutant).into())
+                .entry(operator_from_mutant_name(mutant).into())
                 .and_modify(|turn| *turn += 1)
                 .or_default()
         });
-        let candidate = |mutant: &String, test: &String| Candidate {
+        let candidate = |mutant: &String, test: &String| MutantTestPair {
             mutant: mutant.clone(),
             test: test.clone(),
         };
@@ -160,15 +162,17 @@ impl<'a> Labelling<'a> {
                 .filter_map(|(mutant, tests)| Some(candidate(mutant, tests.get(number)?)))
                 .collect()
         };
-        Ok((0..TESTS_PER_MUTANT).map(|number: usize| round(number)).collect())
+        Ok((0..MAX_TESTS_PER_MUTANT).map(|number: usize| round(number)).collect())
     }
 
     /// The names of the mutants whose code is reached in a few native runs of a test.
-    fn reached(&self, label: &TestLabel) -> Result<BTreeSet<String>> {
+    fn mutants_reached_by_test(&self, label: &UnmutatedTestProfile) -> Result<BTreeSet<String>> {
         let log = tempfile::NamedTempFile::new()?;
-        let launch = Peer::Sleeps.launch(self.workspace, &label.test, None)?;
-        let launch = launch.with("MUTANT_LOG", log.path().to_string_lossy());
-        repeat(&launch, label.pace[&Peer::Sleeps], |series| series.runs >= TRIVIAL_RUNS)?;
+        let launch = PeerTool::Sleeps.test_command(self.workspace, &label.test, None)?;
+        let launch = launch.with_env_var("MUTANT_LOG", log.path().to_string_lossy());
+        repeat_test_until(&launch, label.pace[&PeerTool::Sleeps], |series| {
+            series.runs >= TRIVIAL_MUTANT_CHECK_RUNS
+        })?;
         let numbers = fs::read_to_string(&log)?;
         Ok(numbers
             .lines()
@@ -176,97 +180,108 @@ impl<'a> Labelling<'a> {
             .collect())
     }
 
-    fn pace(&self, test: &str, peer: Peer) -> Pace {
-        self.labels().tests[test].pace[&peer]
+    fn recorded_test_timing(&self, test: &str, peer: PeerTool) -> TestRunTime {
+        self.lock_labels().tests[test].pace[&peer]
     }
 
-    fn search_with_peers(&self, candidate: Candidate) -> Result<()> {
-        for peer in self.labelling_peers() {
-            let mut launch = peer.launch(self.workspace, &candidate.test, Some(&candidate.mutant))?;
+    fn classify_with_peer_tools(&self, candidate: MutantTestPair) -> Result<()> {
+        for peer in self.peer_tools_for_labelling() {
+            let mut launch = peer.test_command(self.workspace, &candidate.test, Some(&candidate.mutant))?;
             // An inversion of locks is only a prediction. It counts for a peer once some run has shown the deadlock.
             if let Some(options) = launch.environment.get_mut("TSAN_OPTIONS") {
                 options.push_str(" detect_deadlocks=0");
             }
-            let only_sorts_out = peer == Peer::Native;
+            let only_sorts_out = peer == PeerTool::Native;
             // One failure could be the test's own, and too rare for the control to have met it. So a second is sought, for longer.
-            let is_finished = |series: Series| match series.failures {
-                _ if only_sorts_out => series.runs >= TRIVIAL_RUNS,
-                0 => series.cpu >= CANDIDATE_SECONDS && series.runs >= TRIVIAL_RUNS,
-                1 => series.cpu >= PEER_SECONDS && series.runs >= TRIVIAL_RUNS,
+            let is_finished = |series: RepeatedRunTotals| match series.failures {
+                _ if only_sorts_out => series.runs >= TRIVIAL_MUTANT_CHECK_RUNS,
+                0 => series.cpu >= CPU_SECONDS_PER_NEW_MUTANT && series.runs >= TRIVIAL_MUTANT_CHECK_RUNS,
+                1 => series.cpu >= MAX_PEER_TOOL_CPU_SECONDS && series.runs >= TRIVIAL_MUTANT_CHECK_RUNS,
                 _ => true,
             };
-            let series = repeat(&launch, self.pace(&candidate.test, peer), is_finished)?;
+            let series = repeat_test_until(&launch, self.recorded_test_timing(&candidate.test, peer), is_finished)?;
             if only_sorts_out && series.failures == series.runs {
-                return self.record(|labels| labels.reject(candidate, Rejection::Trivial));
+                return self.update_and_save_labels(|labels| {
+                    labels.reject_candidate(candidate, MutantRejectionReason::Trivial)
+                });
             } else if series.failures > 1 {
-                return self.record(|labels| labels.add_bug(candidate, Tool::Peer(peer)));
+                return self.update_and_save_labels(|labels| labels.add_bug(candidate, BugFindingTool::Peer(peer)));
             }
         }
-        self.record(|labels| labels.reject(candidate, Rejection::SurvivesPeers))
+        self.update_and_save_labels(|labels| labels.reject_candidate(candidate, MutantRejectionReason::SurvivesPeers))
     }
 
-    fn hunt(&self, tests: &[Launch]) -> Result<Vec<suite::Hunt>> {
-        suite::hunt(
+    fn run_deadheat_on_tests(&self, tests: &[CorpusTestCommand]) -> Result<Vec<suite::DeadheatTestResult>> {
+        suite::run_deadheat_on_suite(
             self.workspace.places,
             &self.workspace.project.name,
             tests,
-            Search::DEFAULT,
+            DeadheatTestOptions::DEFAULT_OPTIONS,
         )
     }
 
     /// Runs deadheat on the mutants that were rejected for this reason, and relabels as bugs those in which it has a new finding.
-    pub fn hunt_survivors(&self, rejection: Rejection) -> Result<()> {
-        let labels = self.labels();
+    pub fn run_deadheat_on_rejected_mutants(&self, rejection: MutantRejectionReason) -> Result<()> {
+        let labels = self.lock_labels();
         let rejected = labels
             .rejected
             .iter()
-            .filter(|(candidate, why)| **why == rejection && !labels.is_decided(&candidate.mutant));
-        let survivors: Vec<Candidate> = rejected.map(|(candidate, _)| candidate.clone()).collect();
+            .filter(|(candidate, why)| **why == rejection && !labels.is_mutant_classified(&candidate.mutant));
+        let survivors: Vec<MutantTestPair> = rejected.map(|(candidate, _)| candidate.clone()).collect();
         drop(labels);
-        let launch = |candidate: &Candidate| {
+        let launch = |candidate: &MutantTestPair| {
             self.workspace
-                .launch(Build::Deadheat, &candidate.test, Some(&candidate.mutant))
+                .test_command(BuildInstrumentation::Deadheat, &candidate.test, Some(&candidate.mutant))
         };
         let mut launches = survivors.iter().map(launch).collect::<Result<Vec<_>>>()?;
         // A finding that the unmutated test has too is no mutant's.
         let tests = BTreeSet::from_iter(survivors.iter().map(|candidate| &candidate.test));
         for test in &tests {
-            launches.push(self.workspace.launch(Build::Deadheat, test, None)?);
+            launches.push(
+                self.workspace
+                    .test_command(BuildInstrumentation::Deadheat, test, None)?,
+            );
         }
-        let hunts = self.hunt(&launches)?;
+        let hunts = self.run_deadheat_on_tests(&launches)?;
         let unmutated = BTreeMap::from_iter(tests.into_iter().zip(&hunts[survivors.len()..]));
-        self.record(|labels| {
+        self.update_and_save_labels(|labels| {
             for (candidate, hunt) in survivors.iter().zip(&hunts) {
-                match hunt.has_finding_beyond(unmutated[&candidate.test]) {
-                    true => labels.add_bug(candidate.clone(), Tool::Deadheat),
-                    false => labels.reject(candidate.clone(), Rejection::Survives),
+                match hunt.has_finding_absent_from(unmutated[&candidate.test]) {
+                    true => labels.add_bug(candidate.clone(), BugFindingTool::Deadheat),
+                    false => labels.reject_candidate(candidate.clone(), MutantRejectionReason::Survives),
                 }
             }
         })
     }
 
-    /// Runs the comparison tools' trials that are still missing for the project's bugs.
-    pub fn run_peers(&self) -> Result<()> {
+    /// Runs the comparison tools on the project's bugs, until each tool has made the required number of timed attempts (trials) at each
+    /// bug.
+    pub fn run_missing_peer_trials(&self) -> Result<()> {
         let mut lacking = Vec::new();
-        for bug in self.labels().bugs() {
-            let peers = bug.lacking_trials(self.workspace.project.language);
+        for bug in self.lock_labels().confirmed_bugs() {
+            let peers = bug.peers_with_missing_trials(self.workspace.project.language);
             lacking.extend(peers.map(|peer| (bug.mutant.clone(), bug.test.clone(), peer)));
         }
-        let slowdown = if lacking.is_empty() { 1.0 } else { speed::slowdown()? };
+        let slowdown = if lacking.is_empty() {
+            1.0
+        } else {
+            speed::measure_machine_slowdown()?
+        };
         lacking.into_iter().par_bridge().try_for_each(|(mutant, test, peer)| {
-            let launch = peer.launch(self.workspace, &test, Some(&mutant))?;
-            let is_finished = |series: Series| series.failures > 0 || series.cpu / slowdown >= PEER_SECONDS;
-            let series = repeat(&launch, self.pace(&test, peer), is_finished)?;
-            let trial = (series.failures > 0).then(|| (rounded(series.cpu / slowdown), series.runs));
-            self.record(|labels| labels.add_trial(&mutant, peer, trial))
+            let launch = peer.test_command(self.workspace, &test, Some(&mutant))?;
+            let is_finished =
+                |series: RepeatedRunTotals| series.failures > 0 || series.cpu / slowdown >= MAX_PEER_TOOL_CPU_SECONDS;
+            let series = repeat_test_until(&launch, self.recorded_test_timing(&test, peer), is_finished)?;
+            let trial = (series.failures > 0).then(|| (round_up_to_four_decimals(series.cpu / slowdown), series.runs));
+            self.update_and_save_labels(|labels| labels.add_peer_trial(&mutant, peer, trial))
         })
     }
 }
 
 /// The races that ThreadSanitizer reports in an unmutated test, each with the number of runs that report it.
-fn races(launch: Launch, pace: Pace) -> Result<BTreeMap<String, u32>> {
+fn count_tsan_race_reports(launch: CorpusTestCommand, pace: TestRunTime) -> Result<BTreeMap<String, u32>> {
     let mut races = BTreeMap::new();
-    for _ in 0..FLOOR_RUNS {
+    for _ in 0..UNMUTATED_TSAN_RUNS {
         let logs = tempfile::tempdir()?;
         let options = format!(
             "{} halt_on_error=0 symbolize=1 external_symbolizer_path={}/bin/llvm-symbolizer strip_path_prefix=/source/ log_path={}/log",
@@ -274,11 +289,11 @@ fn races(launch: Launch, pace: Pace) -> Result<BTreeMap<String, u32>> {
             crate::dependencies::LLVM,
             logs.path().display()
         );
-        repeat::run(&launch.clone().with("TSAN_OPTIONS", options), pace, &|| false)?;
+        repeat::run_test_once(&launch.clone().with_env_var("TSAN_OPTIONS", options), pace, &|| false)?;
         let mut reported = BTreeSet::new();
-        for log in source::matching(logs.path(), &["log*".into()]).unwrap_or_default() {
+        for log in source::files_matching_globs(logs.path(), &["log*".into()]).unwrap_or_default() {
             let text = String::from_utf8_lossy(&fs::read(logs.path().join(log))?).into_owned();
-            reported.extend(text.lines().filter_map(race_in_summary));
+            reported.extend(text.lines().filter_map(race_location_from_summary));
         }
         reported
             .into_iter()
@@ -289,7 +304,7 @@ fn races(launch: Launch, pace: Pace) -> Result<BTreeMap<String, u32>> {
 
 /// The file and line of a race or a use after free, from the last line of ThreadSanitizer's report. The column is dropped, since the text
 /// that mutants insert shifts it.
-fn race_in_summary(line: &str) -> Option<String> {
+fn race_location_from_summary(line: &str) -> Option<String> {
     let summary = line.strip_prefix("SUMMARY: ThreadSanitizer: ")?;
     let (place, function) = summary.split_once(" in ")?;
     let place = place
@@ -308,7 +323,7 @@ mod tests {
 
     #[test]
     fn a_race_is_named_by_its_line_or_else_its_function() {
-        let race = |summary: &str| race_in_summary(&format!("SUMMARY: ThreadSanitizer: {summary}"));
+        let race = |summary: &str| race_location_from_summary(&format!("SUMMARY: ThreadSanitizer: {summary}"));
         assert_eq!(
             race("data race src/pool.c:83:41 in worker").as_deref(),
             Some("pool.c:83")

@@ -3,69 +3,80 @@
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
-use super::build::{Build, Launch, Workspace};
-use super::project::Language;
+use super::build::{BuildInstrumentation, CorpusTestCommand, ProjectBuildDirectory};
+use super::project::ProjectLanguage;
 
 /// ThreadSanitizer's options. They turn off reports that the corpus is not about, and spare each run the symbolisation and the sleep at
 /// exit.
 const TSAN_OPTIONS: &str = "halt_on_error=1 symbolize=0 atexit_sleep_ms=0 report_thread_leaks=0 report_signal_unsafe=0";
 
-/// The number of searches that the strongest comparison tool makes for each bug.
-pub const TRIALS: usize = 3;
+/// The number of independent attempts (trials) that the strongest comparison tool makes to find each bug.
+pub const TRIALS_OF_STRONGEST_PEER: usize = 3;
 
 /// A tool that deadheat is compared with: one way to run a test repeatedly without deadheat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Peer {
+pub enum PeerTool {
     Native,
     Tsan22,
     /// ThreadSanitizer 23 with its adaptive delay enabled.
     Tsan23,
-    /// Native runs with random sleeps, mainly at the injected fault. This uses knowledge of the mutant, so it only labels bugs and is not
-    /// scored.
+    /// Native runs with random sleeps, mainly at the injected fault. This uses knowledge of the mutant, so it only helps to decide which
+    /// mutants are bugs, and does not appear in the results.
     Sleeps,
 }
 
-impl Peer {
-    /// The comparison tools that are scored for a language, the strongest last.
-    pub fn scored(language: Language) -> &'static [Peer] {
+impl PeerTool {
+    /// The comparison tools whose results are reported for a language, the strongest last.
+    pub fn scored_for_language(language: ProjectLanguage) -> &'static [PeerTool] {
         match language {
-            Language::C | Language::Cxx => &[Peer::Native, Peer::Tsan22, Peer::Tsan23],
-            Language::Rust => &[Peer::Native],
+            ProjectLanguage::C | ProjectLanguage::Cxx => &[PeerTool::Native, PeerTool::Tsan22, PeerTool::Tsan23],
+            ProjectLanguage::Rust => &[PeerTool::Native],
         }
     }
 
-    /// The peer that deadheat is compared with at equal CPU time.
-    pub fn strongest(language: Language) -> Peer {
+    /// The best comparison tool for a language, with which deadheat is compared at equal CPU time.
+    pub fn strongest_for_language(language: ProjectLanguage) -> PeerTool {
         match language {
-            Language::C | Language::Cxx => Peer::Tsan23,
-            Language::Rust => Peer::Native,
+            ProjectLanguage::C | ProjectLanguage::Cxx => PeerTool::Tsan23,
+            ProjectLanguage::Rust => PeerTool::Native,
         }
     }
 
-    /// The number of trials of this peer for each bug. The weaker peers decide no comparison and miss many bugs, which makes their trials costly.
-    pub fn trials(self, language: Language) -> usize {
-        if self == Peer::strongest(language) { TRIALS } else { 1 }
+    /// The number of attempts (trials) that this comparison tool makes to find each bug. The weaker tools make only one: they decide no
+    /// comparison, and miss many bugs, which makes their trials costly.
+    pub fn trials_per_bug(self, language: ProjectLanguage) -> usize {
+        if self == PeerTool::strongest_for_language(language) {
+            TRIALS_OF_STRONGEST_PEER
+        } else {
+            1
+        }
     }
 
     /// The heading of this tool's column in the tables.
-    pub fn title(self) -> &'static str {
+    pub fn column_heading(self) -> &'static str {
         match self {
-            Peer::Native => "native repeats",
-            Peer::Tsan22 => "TSan 22",
-            Peer::Tsan23 => "TSan 23",
-            Peer::Sleeps => "random sleeps",
+            PeerTool::Native => "native repeats",
+            PeerTool::Tsan22 => "TSan 22",
+            PeerTool::Tsan23 => "TSan 23",
+            PeerTool::Sleeps => "random sleeps",
         }
     }
 
     /// The command and environment with which this tool runs a test, with one mutant or none.
-    pub fn launch(self, workspace: &Workspace<'_>, test: &str, mutant: Option<&str>) -> Result<Launch> {
-        let of = |build| workspace.launch(build, test, mutant);
+    pub fn test_command(
+        self,
+        workspace: &ProjectBuildDirectory<'_>,
+        test: &str,
+        mutant: Option<&str>,
+    ) -> Result<CorpusTestCommand> {
+        let of = |build| workspace.test_command(build, test, mutant);
         Ok(match self {
-            Peer::Native => of(Build::Native)?,
-            Peer::Tsan22 => of(Build::Tsan22)?.with("TSAN_OPTIONS", TSAN_OPTIONS),
-            Peer::Tsan23 => of(Build::Tsan23)?.with("TSAN_OPTIONS", format!("{TSAN_OPTIONS} enable_adaptive_delay=1")),
-            Peer::Sleeps => of(Build::Native)?.with("MUTANT_SLEEPS", "1"),
+            PeerTool::Native => of(BuildInstrumentation::Native)?,
+            PeerTool::Tsan22 => of(BuildInstrumentation::Tsan22)?.with_env_var("TSAN_OPTIONS", TSAN_OPTIONS),
+            PeerTool::Tsan23 => of(BuildInstrumentation::Tsan23)?
+                .with_env_var("TSAN_OPTIONS", format!("{TSAN_OPTIONS} enable_adaptive_delay=1")),
+            PeerTool::Sleeps => of(BuildInstrumentation::Native)?.with_env_var("MUTANT_SLEEPS", "1"),
         })
     }
 }

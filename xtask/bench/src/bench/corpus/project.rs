@@ -1,4 +1,4 @@
-//! The recipes of `benches/corpus/projects`: where a project comes from, how it is built, and which tests it runs.
+//! The project definitions (recipes) in `benches/corpus/projects`: where a project comes from, how it is built, and which tests it runs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,25 +11,25 @@ use serde::Deserialize;
 use crate::layout;
 
 /// The directory of the corpus in the repository.
-pub fn directory() -> PathBuf {
+pub fn corpus_directory() -> PathBuf {
     layout::root().join("benches/corpus")
 }
 
 /// The language of the code that is mutated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-pub enum Language {
+pub enum ProjectLanguage {
     C,
     #[serde(rename = "C++")]
     Cxx,
     Rust,
 }
 
-impl fmt::Display for Language {
+impl fmt::Display for ProjectLanguage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Language::C => "C",
-            Language::Cxx => "C++",
-            Language::Rust => "Rust",
+            ProjectLanguage::C => "C",
+            ProjectLanguage::Cxx => "C++",
+            ProjectLanguage::Rust => "Rust",
         })
     }
 }
@@ -44,25 +44,26 @@ pub enum Half {
     Check,
 }
 
-/// A package of a registry.
+/// The package from which a corpus project's sources are downloaded.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Source {
+pub enum UpstreamPackage {
     /// The upstream archive of a source package of Debian 13, as `NAME_VERSION`.
     Debian(String),
     /// A crate, as `NAME@VERSION`.
     Crate(String),
 }
 
-/// The recipe of one project. benches/README.md describes the keys.
+/// The definition of one corpus project: where it comes from, how it is built, and which tests it runs. benches/README.md describes the
+/// keys.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Project {
+pub struct CorpusProject {
     #[serde(skip)]
     pub name: String,
-    pub language: Language,
+    pub language: ProjectLanguage,
     pub half: Half,
-    pub source: Source,
+    pub source: UpstreamPackage,
     /// Debian packages that the build needs.
     #[serde(default)]
     pub needs: Vec<String>,
@@ -74,7 +75,7 @@ pub struct Project {
     /// Functions that lock a mutex, although their names do not say so.
     #[serde(default)]
     pub locks: Vec<String>,
-    /// For each of the project's own atomic operations, the one without ordering.
+    /// Maps each of the project's own atomic functions to its counterpart with relaxed ordering, which a mutant calls instead.
     #[serde(default)]
     pub relaxed: BTreeMap<String, String>,
     /// Options of the C or C++ compiler, or of `cargo test`.
@@ -94,16 +95,17 @@ pub struct Project {
     pub dev_dependencies: Vec<String>,
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
-    /// Whether its tests form suites of their own, because they would change how deadheat runs the others.
+    /// Whether this project's tests run in a test suite of their own, because they would change how deadheat runs the other projects'
+    /// tests.
     #[serde(default)]
     pub own_suite: bool,
     /// Each test is a program's name and its arguments. `$SOURCE` stands for the directory of the sources.
     pub tests: Vec<String>,
 }
 
-impl Project {
-    /// The names of the programs that its tests run.
-    pub fn test_programs(&self) -> Vec<&str> {
+impl CorpusProject {
+    /// The names of the programs that the project's tests run, sorted and without duplicates.
+    pub fn test_program_names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.tests.iter().filter_map(|test| test.split(' ').next()).collect();
         names.sort_unstable();
         names.dedup();
@@ -111,14 +113,14 @@ impl Project {
     }
 }
 
-/// Every project, in the order of their names.
-pub fn load_all() -> Result<Vec<Project>> {
+/// Loads the definitions of all corpus projects, in the order of their names.
+pub fn load_all_projects() -> Result<Vec<CorpusProject>> {
     let mut projects = Vec::new();
-    for entry in fs::read_dir(directory().join("projects"))? {
+    for entry in fs::read_dir(corpus_directory().join("projects"))? {
         let path = entry?.path();
         let recipe = toml::from_str(&fs::read_to_string(&path)?).with_context(|| path.display().to_string())?;
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        projects.push(Project { name, ..recipe });
+        projects.push(CorpusProject { name, ..recipe });
     }
     projects.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(projects)

@@ -1,67 +1,80 @@
-//! Runs deadheat on the bugs of one half of the corpus (tuning or check), grouped into test suites.
+//! Runs deadheat on the bugs of one half of the corpus (the one for tuning, or the held-out one), grouped into test suites.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 use rayon::prelude::*;
 
-use super::build::{Build, Launch, Places, Workspace};
-use super::labels::{Bug, Labels, TestLabel};
-use super::project::Project;
+use super::build::{BuildInstrumentation, CorpusTestCommand, Places, ProjectBuildDirectory};
+use super::labels::{CorpusBug, TestAndMutantLabels, UnmutatedTestProfile};
+use super::project::CorpusProject;
 use super::speed;
-use super::suite::{self, Effort, Hunt, Search, THOROUGH_SECONDS};
+use super::suite::{self, DeadheatTestOptions, DeadheatTestResult, Effort, THOROUGH_BUDGET_SECONDS};
 
-/// With fewer tests than this, all languages share one suite, so that no test gets a large share of the fixed part of a suite's budget.
-const TESTS_FOR_SEVERAL_SUITES: usize = 150;
+/// With fewer tests than this, all languages share one test suite. deadheat's budget for a suite has a fixed part that its tests divide, so
+/// in a small suite each test would get too much of it.
+const MIN_TESTS_TO_SPLIT_BY_LANGUAGE: usize = 150;
 
-const SAMPLED_BUGS_PER_TEST: usize = 5;
+const MAX_SAMPLED_BUGS_PER_TEST: usize = 5;
 
 /// A bug, or an unmutated test, with the command that runs it under deadheat.
-pub struct Entry<'a, Label> {
-    pub project: &'a Project,
+pub struct RunnableCorpusTest<'a, Label> {
+    pub project: &'a CorpusProject,
     pub label: Label,
-    pub launch: Launch,
+    pub launch: CorpusTestCommand,
 }
 
-/// The bugs that are scored, and the unmutated tests beside them.
-pub struct Selection<'a> {
+/// The corpus bugs on which deadheat is measured, and the unmutated tests beside them.
+pub struct SelectedCorpusTests<'a> {
     places: &'a Places,
-    pub bugs: Vec<Entry<'a, Bug>>,
-    pub tests: Vec<Entry<'a, TestLabel>>,
+    pub bugs: Vec<RunnableCorpusTest<'a, CorpusBug>>,
+    pub tests: Vec<RunnableCorpusTest<'a, UnmutatedTestProfile>>,
     /// How much slower this machine is than the reference machine. Measured CPU times are divided by it.
     pub slowdown: f64,
 }
 
 /// The result of one deadheat search for one bug.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+pub struct BugSearchOutcome {
     /// Whether the search proved a finding that the unmutated test does not have.
     pub is_found: bool,
-    pub hunt: Hunt,
-    /// The CPU seconds that the test costs a user at this effort: those of the unmutated test, or of this hunt if they are more.
-    pub price: f64,
+    pub hunt: DeadheatTestResult,
+    /// The CPU seconds that the test costs a user at this effort level: those of searching the unmutated test, or of this search if they
+    /// are more.
+    pub charged_cpu_seconds: f64,
 }
 
-/// The settings of one search: an effort, a seed, and the name of a search rule that is turned off, if any.
-pub type Variant<'a> = (Effort, u64, Option<&'a str>);
+/// The settings of one search: an effort level, a seed, and the name of a search rule that is turned off, if any.
+pub type EffortSeedAndDisabledRule<'a> = (Effort, u64, Option<&'a str>);
 
-/// The hunts of the unmutated tests, for each effort.
-pub type Unmutated = BTreeMap<Effort, Vec<Hunt>>;
+/// deadheat's results for the unmutated tests, at each effort level.
+pub type UnmutatedResultsByEffort = BTreeMap<Effort, Vec<DeadheatTestResult>>;
 
-/// The outcomes of one seed: for each effort, one for each bug.
-pub type Outcomes = BTreeMap<Effort, Vec<Outcome>>;
+/// deadheat's results with one seed: for each effort level, one outcome for each bug.
+pub type BugOutcomesByEffort = BTreeMap<Effort, Vec<BugSearchOutcome>>;
 
-impl<'a> Selection<'a> {
+impl<'a> SelectedCorpusTests<'a> {
     /// Builds the projects and selects their bugs, or a sample of this size with its tests. The sample is the same each time.
-    pub fn new(projects: &'a [Project], places: &'a Places, sample: Option<usize>) -> Result<Selection<'a>> {
+    pub fn new(
+        projects: &'a [CorpusProject],
+        places: &'a Places,
+        sample: Option<usize>,
+    ) -> Result<SelectedCorpusTests<'a>> {
         let (mut bugs, mut tests) = (Vec::new(), Vec::new());
-        for workspace in Workspace::open_all(projects, places, &[Build::Deadheat])? {
-            let labels = Labels::load(workspace.project)?;
-            for bug in labels.bugs() {
-                bugs.push(Entry::new(&workspace, &bug.test, Some(&bug.mutant), bug.clone())?);
+        for workspace in
+            ProjectBuildDirectory::prepare_and_build_all(projects, places, &[BuildInstrumentation::Deadheat])?
+        {
+            let labels = TestAndMutantLabels::load(workspace.project)?;
+            for bug in labels.confirmed_bugs() {
+                bugs.push(RunnableCorpusTest::new(
+                    &workspace,
+                    &bug.test,
+                    Some(&bug.mutant),
+                    bug.clone(),
+                )?);
             }
             for (test, label) in &labels.tests {
-                tests.push(Entry::new(&workspace, test, None, label.clone())?);
+                tests.push(RunnableCorpusTest::new(&workspace, test, None, label.clone())?);
             }
         }
         if let Some(size) = sample {
@@ -72,40 +85,46 @@ impl<'a> Selection<'a> {
             let mut sampled = Vec::new();
             for test in &tests {
                 sampled.extend(
-                    bugs.extract_if(.., |bug| test.is_test_of(bug))
-                        .take(SAMPLED_BUGS_PER_TEST),
+                    bugs.extract_if(.., |bug| test.is_unmutated_test_of(bug))
+                        .take(MAX_SAMPLED_BUGS_PER_TEST),
                 );
             }
             sampled.truncate(size);
             bugs = sampled;
-            tests.retain(|test| bugs.iter().any(|bug| test.is_test_of(bug)));
+            tests.retain(|test| bugs.iter().any(|bug| test.is_unmutated_test_of(bug)));
         }
-        Ok(Selection {
+        Ok(SelectedCorpusTests {
             places,
             bugs,
             tests,
-            slowdown: speed::slowdown()?,
+            slowdown: speed::measure_machine_slowdown()?,
         })
     }
 
-    /// Hunts entries as suites, and returns the results in order. The suites' names begin with `name`.
-    fn hunt<Label: Sync>(&self, name: &str, entries: &[&Entry<'_, Label>], search: Search<'_>) -> Result<Vec<Hunt>> {
+    /// Runs `deadheat test` on these tests, grouped into test suites, and returns the results in the order of `entries`. The suites' names
+    /// begin with `name`.
+    fn run_deadheat_in_suites<Label: Sync>(
+        &self,
+        name: &str,
+        entries: &[&RunnableCorpusTest<'_, Label>],
+        search: DeadheatTestOptions<'_>,
+    ) -> Result<Vec<DeadheatTestResult>> {
         let mut suites = BTreeMap::<String, Vec<usize>>::new();
-        for (index, Entry { project, .. }) in entries.iter().enumerate() {
+        for (index, RunnableCorpusTest { project, .. }) in entries.iter().enumerate() {
             let suite = match entries.len() {
                 _ if project.own_suite => project.name.clone(),
-                ..TESTS_FOR_SEVERAL_SUITES => "all".into(),
+                ..MIN_TESTS_TO_SPLIT_BY_LANGUAGE => "all".into(),
                 _ => format!("{:?}", project.language).to_lowercase(),
             };
             suites.entry(format!("{name}-{suite}")).or_default().push(index);
         }
         let hunt_suite = |(name, indices): (String, Vec<usize>)| {
             let launches = Vec::from_iter(indices.iter().map(|index| entries[*index].launch.clone()));
-            let hunts = suite::hunt(self.places, &name, &launches, search)?;
+            let hunts = suite::run_deadheat_on_suite(self.places, &name, &launches, search)?;
             Ok(Vec::from_iter(indices.into_iter().zip(hunts)))
         };
         let hunted: Vec<_> = suites.into_iter().par_bridge().map(hunt_suite).collect::<Result<_>>()?;
-        let converted = |hunt: Hunt| Hunt {
+        let converted = |hunt: DeadheatTestResult| DeadheatTestResult {
             cpu: hunt.cpu / self.slowdown,
             cpu_to_finding: hunt.cpu_to_finding / self.slowdown,
             ..hunt
@@ -114,18 +133,22 @@ impl<'a> Selection<'a> {
         Ok(in_order.into_values().map(converted).collect())
     }
 
-    /// Hunts the unmutated tests at these efforts, and always at the default one, whose findings are then not attributed to any mutant.
-    pub fn hunt_tests(&self, efforts: &[Effort]) -> Result<Unmutated> {
+    /// Runs deadheat on the unmutated tests at these effort levels, and always at the default one, whose findings are then not attributed
+    /// to any mutant.
+    pub fn run_deadheat_on_unmutated(&self, efforts: &[Effort]) -> Result<UnmutatedResultsByEffort> {
         let is_wanted = |effort: &Effort| *effort == Effort::Default || efforts.contains(effort);
         let hunt = |effort: Effort| {
             let (name, search) = (
-                format!("unmutated-{}", effort.title()),
-                Search {
+                format!("unmutated-{}", effort.display_name()),
+                DeadheatTestOptions {
                     effort,
-                    ..Search::DEFAULT
+                    ..DeadheatTestOptions::DEFAULT_OPTIONS
                 },
             );
-            Ok((effort, self.hunt(&name, &Vec::from_iter(&self.tests), search)?))
+            Ok((
+                effort,
+                self.run_deadheat_in_suites(&name, &Vec::from_iter(&self.tests), search)?,
+            ))
         };
         [Effort::Default, Effort::Quick]
             .into_par_iter()
@@ -134,46 +157,59 @@ impl<'a> Selection<'a> {
             .collect()
     }
 
-    /// Hunts the bugs with these indices, each up to its first proof. `without` names the rule that is turned off.
-    pub fn hunt_bugs(
+    /// Runs deadheat on the bugs with these indices, each until its first proven finding. `without` names the search rule that is turned
+    /// off, if any.
+    pub fn run_deadheat_on_bugs(
         &self,
         indices: &[usize],
-        (effort, seed, without): Variant<'_>,
-        unmutated: &Unmutated,
-    ) -> Result<Vec<Outcome>> {
-        let search = Search {
+        (effort, seed, without): EffortSeedAndDisabledRule<'_>,
+        unmutated: &UnmutatedResultsByEffort,
+    ) -> Result<Vec<BugSearchOutcome>> {
+        let search = DeadheatTestOptions {
             effort,
             seed,
-            without,
+            disabled_rule: without,
             ends_at_first_proof: true,
         };
         let bugs = Vec::from_iter(indices.iter().map(|index| &self.bugs[*index]));
-        let hunts = self.hunt(&format!("{}-{seed}", without.unwrap_or(effort.title())), &bugs, search)?;
-        let outcome = |(bug, hunt): (&Entry<'_, Bug>, Hunt)| {
-            let test = self.tests.iter().position(|test| test.is_test_of(bug));
-            let test = test.with_context(|| format!("the test of {} has no label", bug.name()))?;
-            let usual = unmutated.get(&effort).map_or(THOROUGH_SECONDS, |hunts| hunts[test].cpu);
-            Ok(Outcome {
-                is_found: hunt.has_finding_beyond(&unmutated[&Effort::Default][test]),
-                price: hunt.cpu.max(usual),
+        let hunts = self.run_deadheat_in_suites(
+            &format!("{}-{seed}", without.unwrap_or(effort.display_name())),
+            &bugs,
+            search,
+        )?;
+        let outcome = |(bug, hunt): (&RunnableCorpusTest<'_, CorpusBug>, DeadheatTestResult)| {
+            let test = self.tests.iter().position(|test| test.is_unmutated_test_of(bug));
+            let test = test.with_context(|| format!("the test of {} has no label", bug.display_name()))?;
+            let usual = unmutated
+                .get(&effort)
+                .map_or(THOROUGH_BUDGET_SECONDS, |hunts| hunts[test].cpu);
+            Ok(BugSearchOutcome {
+                is_found: hunt.has_finding_absent_from(&unmutated[&Effort::Default][test]),
+                charged_cpu_seconds: hunt.cpu.max(usual),
                 hunt,
             })
         };
         bugs.into_iter().zip(hunts).map(outcome).collect()
     }
 
-    /// Hunts all bugs with one seed. The thorough effort continues the default's search, so it runs only where that has missed.
-    pub fn score(&self, efforts: &[Effort], seed: u64, unmutated: &Unmutated) -> Result<Outcomes> {
-        let mut outcomes = Outcomes::new();
+    /// Runs deadheat on all bugs with one seed, at each effort level. The thorough level continues the default level's search, so it runs
+    /// only on the bugs that the default has missed.
+    pub fn run_all_bugs_with_seed(
+        &self,
+        efforts: &[Effort],
+        seed: u64,
+        unmutated: &UnmutatedResultsByEffort,
+    ) -> Result<BugOutcomesByEffort> {
+        let mut outcomes = BugOutcomesByEffort::new();
         for &effort in efforts {
-            let hunt = |indices: &[usize]| self.hunt_bugs(indices, (effort, seed, None), unmutated);
+            let hunt = |indices: &[usize]| self.run_deadheat_on_bugs(indices, (effort, seed, None), unmutated);
             let results = match outcomes.get(&Effort::Default).filter(|_| effort == Effort::Thorough) {
                 None => hunt(&Vec::from_iter(0..self.bugs.len()))?,
                 Some(default) => {
-                    let (missed, mut results) = (missed(default), default.clone());
-                    results
-                        .iter_mut()
-                        .for_each(|outcome| outcome.price = outcome.price.max(THOROUGH_SECONDS));
+                    let (missed, mut results) = (missed_bug_indices(default), default.clone());
+                    results.iter_mut().for_each(|outcome| {
+                        outcome.charged_cpu_seconds = outcome.charged_cpu_seconds.max(THOROUGH_BUDGET_SECONDS)
+                    });
                     for (index, outcome) in missed.iter().zip(hunt(&missed)?) {
                         results[*index] = outcome;
                     }
@@ -186,29 +222,29 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// The positions of the outcomes without a finding.
-pub fn missed(outcomes: &[Outcome]) -> Vec<usize> {
+/// The indices of the bugs that deadheat did not find.
+pub fn missed_bug_indices(outcomes: &[BugSearchOutcome]) -> Vec<usize> {
     (0..outcomes.len()).filter(|index| !outcomes[*index].is_found).collect()
 }
 
-impl<'a, Label> Entry<'a, Label> {
-    fn new(workspace: &Workspace<'a>, test: &str, mutant: Option<&str>, label: Label) -> Result<Self> {
-        Ok(Entry {
+impl<'a, Label> RunnableCorpusTest<'a, Label> {
+    fn new(workspace: &ProjectBuildDirectory<'a>, test: &str, mutant: Option<&str>, label: Label) -> Result<Self> {
+        Ok(RunnableCorpusTest {
             project: workspace.project,
             label,
-            launch: workspace.launch(Build::Deadheat, test, mutant)?,
+            launch: workspace.test_command(BuildInstrumentation::Deadheat, test, mutant)?,
         })
     }
 }
 
-impl Entry<'_, Bug> {
+impl RunnableCorpusTest<'_, CorpusBug> {
     /// The bug's name in reports: the name of its project and that of its mutant.
-    pub fn name(&self) -> String {
+    pub fn display_name(&self) -> String {
         format!("{} {}", self.project.name, self.label.mutant)
     }
 
     /// A shell command that runs the bug's test.
-    pub fn command(&self) -> Result<String> {
+    pub fn shell_command(&self) -> Result<String> {
         let variables = self
             .launch
             .environment
@@ -218,8 +254,8 @@ impl Entry<'_, Bug> {
     }
 }
 
-impl Entry<'_, TestLabel> {
-    fn is_test_of(&self, bug: &Entry<'_, Bug>) -> bool {
+impl RunnableCorpusTest<'_, UnmutatedTestProfile> {
+    fn is_unmutated_test_of(&self, bug: &RunnableCorpusTest<'_, CorpusBug>) -> bool {
         self.project.name == bug.project.name && self.label.test == bug.label.test
     }
 }

@@ -7,15 +7,15 @@ use std::sync::Mutex;
 
 use anyhow::{Context, Result, ensure};
 
-use super::project::Source;
+use super::project::UpstreamPackage;
 
-const TSAN_23: &str = "compiler-rt23_linux-64=23.1.3";
+const TSAN_23_CONDA_PACKAGE: &str = "compiler-rt23_linux-64=23.1.3";
 
 /// The lock that lets only one download run at a time, because the package managers lock their directories.
-static DOWNLOAD: Mutex<()> = Mutex::new(());
+static DOWNLOAD_LOCK: Mutex<()> = Mutex::new(());
 
 /// Runs a command and returns its standard output. The error has its standard error.
-pub fn run(command: &mut Command) -> Result<String> {
+pub fn run_and_capture_stdout(command: &mut Command) -> Result<String> {
     let output = command
         .output()
         .with_context(|| format!("{:?}", command.get_program()))?;
@@ -28,7 +28,7 @@ pub fn run(command: &mut Command) -> Result<String> {
 }
 
 /// The files below a directory that match these patterns, relative to it. A pattern without a match is an error.
-pub fn matching(directory: &Path, patterns: &[String]) -> Result<Vec<String>> {
+pub fn files_matching_globs(directory: &Path, patterns: &[String]) -> Result<Vec<String>> {
     let mut files = Vec::new();
     for pattern in patterns {
         let (before, root) = (files.len(), glob::Pattern::escape(&directory.to_string_lossy()));
@@ -40,30 +40,37 @@ pub fn matching(directory: &Path, patterns: &[String]) -> Result<Vec<String>> {
     Ok(files)
 }
 
-/// Unpacks a package into an empty directory.
-pub fn unpack(source: &Source, cache: &Path, tree: &Path) -> Result<()> {
-    let _alone = DOWNLOAD.lock();
+/// Downloads a project's package if necessary, and unpacks it into the empty directory `tree`.
+pub fn download_and_unpack(source: &UpstreamPackage, cache: &Path, tree: &Path) -> Result<()> {
+    let _alone = DOWNLOAD_LOCK.lock();
     let downloads = cache.join("downloads");
     fs::create_dir_all(&downloads)?;
     let archive = match source {
-        Source::Debian(package) => debian_archive(package, &downloads)?,
-        Source::Crate(package) => crate_archive(package, &downloads)?,
+        UpstreamPackage::Debian(package) => fetch_debian_source_archive(package, &downloads)?,
+        UpstreamPackage::Crate(package) => fetch_crate_archive(package, &downloads)?,
     };
-    run(Command::new("tar")
-        .args(["--strip-components=1", "-xf"])
-        .arg(archive)
-        .current_dir(tree))?;
+    run_and_capture_stdout(
+        Command::new("tar")
+            .args(["--strip-components=1", "-xf"])
+            .arg(archive)
+            .current_dir(tree),
+    )?;
     Ok(())
 }
 
 /// The upstream source archive of a Debian package, downloaded if necessary. Debian's patches are left out, since an update of them would
 /// move the lines by which mutants are named.
-fn debian_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
-    let find = || matching(downloads, &[format!("{package}.orig.tar.*z*")]).map(|files| downloads.join(&files[0]));
+fn fetch_debian_source_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
+    let find =
+        || files_matching_globs(downloads, &[format!("{package}.orig.tar.*z*")]).map(|files| downloads.join(&files[0]));
     if let Ok(archive) = find() {
         return Ok(archive);
     }
-    let apt = |arguments: &[&str]| run(xtask::private_apt::command(downloads, "deb-src", "trixie")?.args(arguments));
+    let apt = |arguments: &[&str]| {
+        run_and_capture_stdout(
+            xtask::private_apt::isolated_apt_get_command(downloads, "deb-src", "trixie")?.args(arguments),
+        )
+    };
     apt(&["update"])?;
     let (name, _) = package
         .split_once('_')
@@ -72,21 +79,23 @@ fn debian_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
     find().with_context(|| format!("Debian 13 has another version than {package}"))
 }
 
-fn crate_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
+fn fetch_crate_archive(package: &str, downloads: &Path) -> Result<PathBuf> {
     // Outside the repository, cargo asks the registry and not the workspace.
-    run(Command::new("cargo")
-        .args(["info", package])
-        .current_dir(std::env::temp_dir()))?;
+    run_and_capture_stdout(
+        Command::new("cargo")
+            .args(["info", package])
+            .current_dir(std::env::temp_dir()),
+    )?;
     let default = || Some(std::env::home_dir()?.join(".cargo"));
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(default);
     let home = home.unwrap_or_else(|| downloads.to_owned());
     let pattern = format!("registry/cache/*/{}.crate", package.replace('@', "-"));
-    Ok(home.join(&matching(&home, &[pattern])?[0]))
+    Ok(home.join(&files_matching_globs(&home, &[pattern])?[0]))
 }
 
 /// A resource directory for clang that has the runtime of ThreadSanitizer 23, from conda-forge.
-pub fn tsan_23(cache: &Path) -> Result<PathBuf> {
-    let _alone = DOWNLOAD.lock();
+pub fn fetch_tsan_23_resource_dir(cache: &Path) -> Result<PathBuf> {
+    let _alone = DOWNLOAD_LOCK.lock();
     let (prefix, resources) = (cache.join("tsan23"), cache.join("tsan23/lib/clang/23"));
     if !resources.exists() {
         let options = [
@@ -96,9 +105,9 @@ pub fn tsan_23(cache: &Path) -> Result<PathBuf> {
             "--no-deps",
             "--channel",
             "conda-forge",
-            TSAN_23,
+            TSAN_23_CONDA_PACKAGE,
         ];
-        run(Command::new("micromamba").args(options).arg("--prefix").arg(prefix))?;
+        run_and_capture_stdout(Command::new("micromamba").args(options).arg("--prefix").arg(prefix))?;
     }
     Ok(resources)
 }

@@ -1,4 +1,5 @@
-//! Runs many tests with one call of `deadheat test`, as a CTest suite, so that they share the suite's fixed part of the price.
+//! Runs many tests with one call of `deadheat test`, as a CTest suite, so that they share the fixed part of the budget that deadheat gives
+//! a suite.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -11,11 +12,11 @@ use deadheat_planner::ablation;
 use serde::Deserialize;
 use wait4::Wait4;
 
-use super::build::{Launch, Places};
+use super::build::{CorpusTestCommand, Places};
 use crate::layout::part;
 
-/// The search time of a test at the thorough effort.
-pub const THOROUGH_SECONDS: f64 = 2.0;
+/// The search budget in seconds for each test at `--effort=thorough`.
+pub const THOROUGH_BUDGET_SECONDS: f64 = 2.0;
 
 /// An effort of `deadheat test`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -27,7 +28,7 @@ pub enum Effort {
 
 impl Effort {
     /// The heading of its column.
-    pub fn title(self) -> &'static str {
+    pub fn display_name(self) -> &'static str {
         match self {
             Effort::Quick => "quick",
             Effort::Default => "default",
@@ -36,64 +37,65 @@ impl Effort {
     }
 }
 
-/// How deadheat is to search.
+/// The options with which the benchmark runs `deadheat test`.
 #[derive(Clone, Copy, Debug)]
-pub struct Search<'a> {
+pub struct DeadheatTestOptions<'a> {
     pub effort: Effort,
     pub seed: u64,
-    /// The name of the rule that is turned off.
-    pub without: Option<&'a str>,
-    /// Whether each test ends at its first proof. Most of a faulty test's time would go into explaining its bug.
+    /// The name of the search rule that is turned off for an ablation study, if any.
+    pub disabled_rule: Option<&'a str>,
+    /// Whether the search of each test ends at its first proven finding. Otherwise most of a faulty test's time would go into explaining
+    /// its bug.
     pub ends_at_first_proof: bool,
 }
 
-impl Search<'_> {
-    /// The search with default options.
-    pub const DEFAULT: Search<'static> = Search {
+impl DeadheatTestOptions<'_> {
+    /// The options of a plain `deadheat test`: the default effort level, seed 1, and all search rules enabled.
+    pub const DEFAULT_OPTIONS: DeadheatTestOptions<'static> = DeadheatTestOptions {
         effort: Effort::Default,
         seed: 1,
-        without: None,
+        disabled_rule: None,
         ends_at_first_proof: false,
     };
 }
 
 /// A bug that deadheat has proven.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Finding {
+pub struct ReportedFinding {
     id: String,
     pub kind: String,
     pub fingerprint: String,
 }
 
-/// What deadheat made of one test.
+/// deadheat's result for one test: its status, its findings and the cost of the search.
 #[derive(Clone, Debug, Default)]
-pub struct Hunt {
+pub struct DeadheatTestResult {
     pub status: String,
-    pub findings: Vec<Finding>,
-    /// The number of its timing assumptions, which fail no run.
-    pub timing: usize,
+    pub findings: Vec<ReportedFinding>,
+    /// The number of timing assumptions that deadheat reported for the test. They do not change deadheat's exit status.
+    pub timing_assumptions: usize,
     /// The test's part of the suite's CPU seconds.
     pub cpu: f64,
-    /// The part of that up to its first finding.
+    /// The CPU seconds that deadheat spent on the test up to its first finding.
     pub cpu_to_finding: f64,
     pub schedules_to_finding: u32,
     pub runs: u64,
 }
 
-impl Hunt {
-    /// Whether the test has had the search of its effort, without a finding.
+impl DeadheatTestResult {
+    /// Whether deadheat searched the test as far as the effort level requires, without a finding.
     pub fn has_passed(&self) -> bool {
         matches!(self.status.as_str(), "clean" | "checked")
     }
 
-    /// Whether the test gives its suite another exit status than 0.
-    pub fn fails_run(&self) -> bool {
+    /// Whether this test makes `deadheat test` exit with a status other than 0.
+    pub fn causes_nonzero_exit(&self) -> bool {
         !self.findings.is_empty() || self.status == "failed-by-itself"
     }
 
-    /// Whether it has a finding that the hunt of the unmutated test lacks.
-    pub fn has_finding_beyond(&self, unmutated: &Hunt) -> bool {
-        let is_known = |finding: &Finding| {
+    /// Whether this result has a finding that the result for the unmutated test lacks.
+    pub fn has_finding_absent_from(&self, unmutated: &DeadheatTestResult) -> bool {
+        let is_known = |finding: &ReportedFinding| {
             unmutated
                 .findings
                 .iter()
@@ -104,14 +106,15 @@ impl Hunt {
 }
 
 #[derive(Deserialize)]
-struct Report {
-    findings: Vec<Finding>,
-    tests: Vec<TestResult>,
+struct DeadheatJsonReport {
+    findings: Vec<ReportedFinding>,
+    tests: Vec<JsonReportTestEntry>,
 }
 
 #[derive(Deserialize)]
-struct TestResult {
-    /// The one label is the test's index. Its name may be that of a case in a framework.
+struct JsonReportTestEntry {
+    /// The test's only CTest label, which is its index in the suite. The name cannot identify the test, since it may be that of a case in a
+    /// test framework.
     labels: [String; 1],
     status: String,
     findings: Vec<String>,
@@ -124,8 +127,13 @@ struct TestResult {
     first_finding_schedules: Option<u32>,
 }
 
-/// Hunts these tests as one suite, and returns their results in order. The report stays in the cache under `name`.
-pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -> Result<Vec<Hunt>> {
+/// Runs `deadheat test` on these tests as one suite, and returns their results in order. The report stays in the cache under `name`.
+pub fn run_deadheat_on_suite(
+    places: &Places,
+    name: &str,
+    tests: &[CorpusTestCommand],
+    search: DeadheatTestOptions<'_>,
+) -> Result<Vec<DeadheatTestResult>> {
     if tests.is_empty() {
         return Ok(Vec::new());
     }
@@ -137,7 +145,7 @@ pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -
     fs::create_dir_all(directory.join("work"))?;
     fs::write(
         directory.join("CTestTestfile.cmake"),
-        test_file(tests, &directory.join("work"))?,
+        ctest_testfile_text(tests, &directory.join("work"))?,
     )?;
     let mut command = Command::new(places.dist.join(part::TOOL));
     command.args([
@@ -153,10 +161,10 @@ pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -
     match search.effort {
         Effort::Quick => command.arg("--effort=quick"),
         Effort::Default => &mut command,
-        Effort::Thorough => command.args(["--effort=thorough", &format!("--budget={THOROUGH_SECONDS}s")]),
+        Effort::Thorough => command.args(["--effort=thorough", &format!("--budget={THOROUGH_BUDGET_SECONDS}s")]),
     };
     command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin");
-    command.envs(search.without.map(|rule| (ablation::VARIABLE, rule)));
+    command.envs(search.disabled_rule.map(|rule| (ablation::VARIABLE, rule)));
     command.envs(
         search
             .ends_at_first_proof
@@ -173,14 +181,14 @@ pub fn hunt(places: &Places, name: &str, tests: &[Launch], search: Search<'_>) -
         eprintln!("{name}: {line}");
     }
     let report = fs::read(directory.join("report.json")).with_context(|| format!("see {}", log.display()))?;
-    results(
+    test_results_from_report(
         serde_json::from_slice(&report)?,
         tests.len(),
         (usage.utime + usage.stime).as_secs_f64(),
     )
 }
 
-fn test_file(tests: &[Launch], directory: &Path) -> Result<String> {
+fn ctest_testfile_text(tests: &[CorpusTestCommand], directory: &Path) -> Result<String> {
     let quoted = |word: &str| format!(" [=[{word}]=]");
     let mut text = String::new();
     for (index, test) in tests.iter().enumerate() {
@@ -196,8 +204,9 @@ fn test_file(tests: &[Launch], directory: &Path) -> Result<String> {
     Ok(text)
 }
 
-/// One test runs at a time, so the suite's CPU time is divided among the tests by their elapsed times. That includes its start and its report.
-fn results(report: Report, count: usize, cpu: f64) -> Result<Vec<Hunt>> {
+/// Extracts each test's result from deadheat's report. One test runs at a time, so `cpu`, the suite's CPU seconds, is divided among the
+/// tests by their elapsed times. That total includes the suite's start-up and the writing of its report.
+fn test_results_from_report(report: DeadheatJsonReport, count: usize, cpu: f64) -> Result<Vec<DeadheatTestResult>> {
     let cpu_per_second = cpu / report.tests.iter().map(|test| test.seconds).sum::<f64>();
     let mut hunts = BTreeMap::new();
     for test in report.tests {
@@ -205,10 +214,10 @@ fn results(report: Report, count: usize, cpu: f64) -> Result<Vec<Hunt>> {
             .findings
             .iter()
             .filter(|finding| test.findings.contains(&finding.id));
-        let hunt = Hunt {
+        let hunt = DeadheatTestResult {
             status: test.status,
             findings: own.cloned().collect(),
-            timing: test.timing.len(),
+            timing_assumptions: test.timing.len(),
             runs: test.runs,
             cpu: test.seconds * cpu_per_second,
             cpu_to_finding: test.first_finding_seconds.unwrap_or(test.seconds) * cpu_per_second,
@@ -238,7 +247,7 @@ mod tests {
 
     #[test]
     fn the_cpu_time_of_a_suite_is_divided_among_its_tests() {
-        let hunts = results(serde_json::from_str(REPORT).unwrap(), 2, 8.0).unwrap();
+        let hunts = test_results_from_report(serde_json::from_str(REPORT).unwrap(), 2, 8.0).unwrap();
         let [found, missed] = &hunts[..] else {
             panic!("{hunts:?}")
         };
@@ -247,11 +256,14 @@ mod tests {
             (6.0, 1.0, 12)
         );
         assert_eq!((found.findings.len(), &*found.findings[0].kind), (1, "deadlock"));
-        assert_eq!((missed.cpu, missed.findings.len(), missed.timing), (2.0, 0, 1));
+        assert_eq!(
+            (missed.cpu, missed.findings.len(), missed.timing_assumptions),
+            (2.0, 0, 1)
+        );
     }
 
     #[test]
     fn a_report_that_lacks_a_test_is_an_error() {
-        assert!(results(serde_json::from_str(REPORT).unwrap(), 3, 8.0).is_err());
+        assert!(test_results_from_report(serde_json::from_str(REPORT).unwrap(), 3, 8.0).is_err());
     }
 }

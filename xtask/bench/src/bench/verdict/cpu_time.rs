@@ -12,16 +12,16 @@ use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 
-use super::Fallible;
+use super::BenchResult;
 
 /// The wall time after which a measured command is killed.
-const LIMIT: Duration = Duration::from_secs(900);
+const MAX_COMMAND_WALL_TIME: Duration = Duration::from_secs(900);
 /// How long the processes that a command leaves behind may take to end after it.
-const ORPHAN_LIMIT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const MAX_WAIT_FOR_ORPHANS: Duration = Duration::from_secs(10);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The exit status and the times of a command that has ended.
-pub struct Usage {
+pub struct CommandResourceUsage {
     pub status: ExitStatus,
     /// The user and system CPU seconds of the command and all its descendants.
     pub cpu: f64,
@@ -29,34 +29,34 @@ pub struct Usage {
 }
 
 /// Runs a command, waits for it and for all processes that it starts, and returns their total CPU time.
-pub fn measure(command: &mut Command) -> Fallible<Usage> {
+pub fn run_and_measure_cpu_time(command: &mut Command) -> BenchResult<CommandResourceUsage> {
     set_child_subreaper(true)?;
-    let (before, start) = (children_cpu()?, Instant::now());
+    let (before, start) = (reaped_children_cpu_seconds()?, Instant::now());
     let mut child = command.stdin(Stdio::null()).spawn()?;
     let status = loop {
         match child.try_wait()? {
             Some(status) => break status,
-            None if start.elapsed() > LIMIT => child.kill()?,
-            None => sleep(POLL_INTERVAL),
+            None if start.elapsed() > MAX_COMMAND_WALL_TIME => child.kill()?,
+            None => sleep(EXIT_POLL_INTERVAL),
         }
     };
     let wall = start.elapsed();
-    if wall > LIMIT {
-        return Err(format!("{:?} was killed after {LIMIT:?}", command.get_program()).into());
+    if wall > MAX_COMMAND_WALL_TIME {
+        return Err(format!("{:?} was killed after {MAX_COMMAND_WALL_TIME:?}", command.get_program()).into());
     }
     while let Ok(state) = waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-        if start.elapsed() > wall + ORPHAN_LIMIT {
+        if start.elapsed() > wall + MAX_WAIT_FOR_ORPHANS {
             return Err(format!("{:?} left a process running", command.get_program()).into());
         }
         if state == WaitStatus::StillAlive {
-            sleep(POLL_INTERVAL);
+            sleep(EXIT_POLL_INTERVAL);
         }
     }
-    let cpu = children_cpu()? - before;
-    Ok(Usage { status, cpu, wall })
+    let cpu = reaped_children_cpu_seconds()? - before;
+    Ok(CommandResourceUsage { status, cpu, wall })
 }
 
-fn children_cpu() -> nix::Result<f64> {
+fn reaped_children_cpu_seconds() -> nix::Result<f64> {
     let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
     Ok((usage.user_time() + usage.system_time()).num_microseconds() as f64 / 1e6)
 }

@@ -6,14 +6,14 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fallible, empty_directory};
+use super::{BenchResult, recreate_empty_directory};
 
-/// The file in a saved link's directory that describes it. It is written last.
-const MANIFEST: &str = "link.json";
+/// The name of the file that holds a saved link command, in the directory with its object files. It is written last.
+const LINK_COMMAND_FILE_NAME: &str = "link.json";
 
-/// The compiler driver that links.
+/// The language whose compiler driver links a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Driver {
+pub enum LinkDriverLanguage {
     C,
     Cxx,
     Rust,
@@ -21,36 +21,38 @@ pub enum Driver {
 
 /// The tool that instruments a benchmarked program: deadheat or ThreadSanitizer.
 #[derive(Clone, Copy)]
-pub enum Toolchain<'a> {
+pub enum InstrumentingToolchain<'a> {
     /// The deadheat installation in this directory.
     Deadheat(&'a Path),
     ThreadSanitizer,
 }
 
-impl Toolchain<'_> {
+impl InstrumentingToolchain<'_> {
     pub fn name(self) -> &'static str {
         match self {
-            Toolchain::Deadheat(_) => "deadheat",
-            Toolchain::ThreadSanitizer => "tsan",
+            InstrumentingToolchain::Deadheat(_) => "deadheat",
+            InstrumentingToolchain::ThreadSanitizer => "tsan",
         }
     }
 
     /// The executable of this toolchain's compiler driver for a language.
-    pub fn program(self, driver: Driver) -> PathBuf {
+    pub fn compiler_executable(self, driver: LinkDriverLanguage) -> PathBuf {
         match (self, driver) {
-            (Toolchain::Deadheat(dist), Driver::C) => dist.join("bin/deadheat-cc"),
-            (Toolchain::Deadheat(dist), Driver::Cxx) => dist.join("bin/deadheat-c++"),
-            (Toolchain::Deadheat(dist), Driver::Rust) => dist.join("bin/deadheat-rust-linker"),
-            (Toolchain::ThreadSanitizer, Driver::C | Driver::Rust) => "clang-22".into(),
-            (Toolchain::ThreadSanitizer, Driver::Cxx) => "clang++-22".into(),
+            (InstrumentingToolchain::Deadheat(dist), LinkDriverLanguage::C) => dist.join("bin/deadheat-cc"),
+            (InstrumentingToolchain::Deadheat(dist), LinkDriverLanguage::Cxx) => dist.join("bin/deadheat-c++"),
+            (InstrumentingToolchain::Deadheat(dist), LinkDriverLanguage::Rust) => dist.join("bin/deadheat-rust-linker"),
+            (InstrumentingToolchain::ThreadSanitizer, LinkDriverLanguage::C | LinkDriverLanguage::Rust) => {
+                "clang-22".into()
+            }
+            (InstrumentingToolchain::ThreadSanitizer, LinkDriverLanguage::Cxx) => "clang++-22".into(),
         }
     }
 
     /// The options for every call of a compiler driver. They also make clang accept code that gcc accepts, as deadheat's drivers do.
-    pub fn options(self) -> &'static [&'static str] {
+    pub fn compiler_options(self) -> &'static [&'static str] {
         match self {
-            Toolchain::Deadheat(_) => &[],
-            Toolchain::ThreadSanitizer => &[
+            InstrumentingToolchain::Deadheat(_) => &[],
+            InstrumentingToolchain::ThreadSanitizer => &[
                 "-fsanitize=thread",
                 "-Wno-c++11-narrowing",
                 "-Wno-implicit-function-declaration",
@@ -64,29 +66,30 @@ impl Toolchain<'_> {
     }
 }
 
-/// A link command.
+/// The command that links a benchmarked program: its working directory, compiler driver and arguments.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Link {
+pub struct ProgramLinkCommand {
     pub directory: PathBuf,
-    pub driver: Driver,
+    pub driver: LinkDriverLanguage,
     pub arguments: Vec<String>,
 }
 
-impl Link {
-    /// Reads what rustc's `--print link-args` wrote: variables, then the linker and its arguments in quotes.
-    pub fn from_rustc(printed: &str, directory: &Path) -> Fallible<Link> {
+impl ProgramLinkCommand {
+    /// Parses the link command that rustc's `--print link-args` wrote: environment variables, then the linker and its arguments in quotes.
+    pub fn from_rustc_link_args(printed: &str, directory: &Path) -> BenchResult<ProgramLinkCommand> {
         let start = printed.find(" \"").ok_or("rustc printed no link command")?;
         let words = serde_json::Deserializer::from_str(&printed[start..]).into_iter::<String>();
-        Ok(Link {
+        Ok(ProgramLinkCommand {
             directory: directory.to_owned(),
-            driver: Driver::Rust,
+            driver: LinkDriverLanguage::Rust,
             arguments: words.skip(1).collect::<Result<_, _>>()?,
         })
     }
 
-    /// Saves the command in `saved`, with copies of its inputs below `tree`, which later builds may overwrite.
-    pub fn save(mut self, tree: &Path, saved: &Path) -> Fallible<()> {
-        empty_directory(saved)?;
+    /// Saves this link command in the directory `saved`, with copies of its input files that lie below `tree`, since later builds may
+    /// overwrite those.
+    pub fn save_with_input_files(mut self, tree: &Path, saved: &Path) -> BenchResult<()> {
+        recreate_empty_directory(saved)?;
         let output = self.arguments.iter().position(|word| word == "-o");
         let output = output.filter(|at| at + 1 < self.arguments.len());
         let output = output.ok_or("the link command names no output")?;
@@ -103,25 +106,28 @@ impl Link {
                 *word = copy.to_string_lossy().into_owned();
             }
         }
-        Ok(fs::write(saved.join(MANIFEST), serde_json::to_vec_pretty(&self)?)?)
+        Ok(fs::write(
+            saved.join(LINK_COMMAND_FILE_NAME),
+            serde_json::to_vec_pretty(&self)?,
+        )?)
     }
 
     /// Whether a link was saved in this directory.
-    pub fn is_saved(saved: &Path) -> bool {
-        saved.join(MANIFEST).exists()
+    pub fn is_saved_in(saved: &Path) -> bool {
+        saved.join(LINK_COMMAND_FILE_NAME).exists()
     }
 
-    /// Repeats a saved link.
-    pub fn repeat(saved: &Path, toolchain: Toolchain, output: &Path) -> Fallible<()> {
-        let link: Link = serde_json::from_slice(&fs::read(saved.join(MANIFEST))?)?;
-        let mut command = Command::new(toolchain.program(link.driver));
-        command.args(toolchain.options()).args(&link.arguments);
+    /// Runs the link command that is stored in the directory `saved` again, with this toolchain, and writes the program to `output`.
+    pub fn rerun_saved_link(saved: &Path, toolchain: InstrumentingToolchain, output: &Path) -> BenchResult<()> {
+        let link: ProgramLinkCommand = serde_json::from_slice(&fs::read(saved.join(LINK_COMMAND_FILE_NAME))?)?;
+        let mut command = Command::new(toolchain.compiler_executable(link.driver));
+        command.args(toolchain.compiler_options()).args(&link.arguments);
         run_quietly(command.arg("-o").arg(output).current_dir(&link.directory))
     }
 }
 
 /// Runs a compiler. Its diagnostics are shown only if it fails.
-pub fn run_quietly(command: &mut Command) -> Fallible<()> {
+pub fn run_quietly(command: &mut Command) -> BenchResult<()> {
     let program = command.get_program().display().to_string();
     let output = command.output().map_err(|error| format!("{program}: {error}"))?;
     if !output.status.success() {
@@ -138,7 +144,7 @@ mod tests {
     #[test]
     fn rustc_link_arguments_are_read_without_variables_and_linker() {
         let printed = "LC_ALL=\"C\" PATH=\"/a:/b\" \"/d/linker\" \"-m64\" \"a b.o\" \"-o\" \"out\"\n";
-        let link = Link::from_rustc(printed, Path::new("/tree")).unwrap();
+        let link = ProgramLinkCommand::from_rustc_link_args(printed, Path::new("/tree")).unwrap();
         assert_eq!(link.arguments, ["-m64", "a b.o", "-o", "out"]);
     }
 }

@@ -2,40 +2,46 @@
 
 use std::path::PathBuf;
 
-use super::build::Workspace;
-use super::link::Toolchain;
-use super::subjects::{Origin, Subject};
-use super::workload::{Hunt, Workload};
-use super::{Fallible, Options, empty_directory, median, print_header, yes_or_no};
+use super::build::LockedProgramCacheDir;
+use super::link::InstrumentingToolchain;
+use super::subjects::{BenchmarkedProgram, ProgramSourceOrigin};
+use super::workload::{MeasuredHunt, Workload};
+use super::{
+    BenchResult, VerdictBenchOptions, median, print_markdown_table_header, recreate_empty_directory, yes_or_no,
+};
 use crate::real::steps;
 
-/// A default hunt may cost this many runs under ThreadSanitizer, or [`MINIMUM_BOUND`] if that is more.
-const BOUND_IN_TSAN_RUNS: f64 = 20.0;
+/// The CPU time of `deadheat hunt` with default options may be this many times that of one run under ThreadSanitizer, or [`MIN_HUNT_CPU_LIMIT_SECONDS`]
+/// seconds if that is more.
+const MAX_HUNT_COST_IN_TSAN_RUNS: f64 = 20.0;
 /// The CPU seconds that a default hunt may always cost, however short a run under ThreadSanitizer is.
-const MINIMUM_BOUND: f64 = 3.0;
+const MIN_HUNT_CPU_LIMIT_SECONDS: f64 = 3.0;
 const TSAN_REPETITIONS: usize = 3;
 /// ThreadSanitizer's exit status after a report.
-const TSAN_REPORTED: i32 = 66;
+const TSAN_REPORT_EXIT_CODE: i32 = 66;
 
 /// A benchmarked program that is linked with the runtime under test.
-struct Linked<'a> {
-    options: &'a Options,
-    subject: &'a Subject,
-    workspace: Workspace<'a>,
+struct LinkedBenchmarkProgram<'a> {
+    options: &'a VerdictBenchOptions,
+    subject: &'a BenchmarkedProgram,
+    workspace: LockedProgramCacheDir<'a>,
     workload: Workload<'a>,
     program: PathBuf,
 }
 
-impl<'a> Linked<'a> {
-    fn new(options: &'a Options, subject: &'a Subject) -> Fallible<Linked<'a>> {
-        let workspace = Workspace::open(subject, &options.cache)?;
-        let program = workspace.linked(Toolchain::Deadheat(&options.dist))?;
+impl<'a> LinkedBenchmarkProgram<'a> {
+    fn new(
+        options: &'a VerdictBenchOptions,
+        subject: &'a BenchmarkedProgram,
+    ) -> BenchResult<LinkedBenchmarkProgram<'a>> {
+        let workspace = LockedProgramCacheDir::create_and_lock(subject, &options.cache)?;
+        let program = workspace.relink_program(InstrumentingToolchain::Deadheat(&options.dist))?;
         let workload = Workload {
             arguments: subject.task.arguments,
             environment: subject.program.environment,
             directory: options.cache.join("work").join(&subject.name),
         };
-        Ok(Linked {
+        Ok(LinkedBenchmarkProgram {
             options,
             subject,
             workspace,
@@ -45,9 +51,9 @@ impl<'a> Linked<'a> {
     }
 
     /// Makes a fresh working directory with the input.
-    fn set_up(&self) -> Fallible<()> {
+    fn set_up_working_directory(&self) -> BenchResult<()> {
         let directory = self.workload.working_directory();
-        empty_directory(&directory)?;
+        recreate_empty_directory(&directory)?;
         let input = self.workload.directory.join("input.bin");
         if !input.exists() {
             std::fs::write(&input, steps::input(steps::INPUT_BYTES))?;
@@ -58,20 +64,20 @@ impl<'a> Linked<'a> {
     }
 
     /// The median CPU seconds of a run under ThreadSanitizer.
-    fn baseline(&self) -> Fallible<f64> {
-        let program = self.workspace.linked(Toolchain::ThreadSanitizer)?;
+    fn median_tsan_cpu_seconds(&self) -> BenchResult<f64> {
+        let program = self.workspace.relink_program(InstrumentingToolchain::ThreadSanitizer)?;
         // Printing reports that are not races would inflate the baseline. Those on Rust are false, since its standard
         // library is not instrumented.
         let tsan_options = match self.subject.origin {
-            Origin::Crate => "report_bugs=0",
-            Origin::Debian => "report_thread_leaks=0",
+            ProgramSourceOrigin::Crate => "report_bugs=0",
+            ProgramSourceOrigin::Debian => "report_thread_leaks=0",
         };
         let mut samples = Vec::new();
         for _ in 0..TSAN_REPETITIONS {
-            self.set_up()?;
-            let usage = self.workload.run_sanitized(&program, tsan_options)?;
-            let log = self.workload.sanitizer_log();
-            let reported = usage.status.code() == Some(TSAN_REPORTED)
+            self.set_up_working_directory()?;
+            let usage = self.workload.run_under_tsan(&program, tsan_options)?;
+            let log = self.workload.tsan_log_path();
+            let reported = usage.status.code() == Some(TSAN_REPORT_EXIT_CODE)
                 || String::from_utf8_lossy(&std::fs::read(&log)?).contains("WARNING: ThreadSanitizer");
             if !usage.status.success() && !reported {
                 return Err(format!("the TSan run failed ({}), see {}", usage.status, log.display()).into());
@@ -81,17 +87,22 @@ impl<'a> Linked<'a> {
         Ok(median(samples).ok_or("no TSan run")?)
     }
 
-    fn hunt(&self) -> Fallible<Hunt> {
-        self.set_up()?;
-        self.workload.hunt(self.options, &self.program, "default", &[])
+    fn run_default_hunt(&self) -> BenchResult<MeasuredHunt> {
+        self.set_up_working_directory()?;
+        self.workload
+            .run_and_measure_hunt(self.options, &self.program, "default", &[])
     }
 }
 
-/// Links each subject and passes it to `row`. Returns the number of errors.
-fn each(options: &Options, subjects: &[&Subject], mut row: impl FnMut(&Linked) -> Fallible<()>) -> usize {
+/// Links each benchmarked program and passes it to `row`, which prints its table row. Returns the number of programs for which that failed.
+fn for_each_linked_program(
+    options: &VerdictBenchOptions,
+    subjects: &[&BenchmarkedProgram],
+    mut row: impl FnMut(&LinkedBenchmarkProgram) -> BenchResult<()>,
+) -> usize {
     let mut errors = 0;
     for subject in subjects {
-        if let Err(error) = Linked::new(options, subject).and_then(|linked| row(&linked)) {
+        if let Err(error) = LinkedBenchmarkProgram::new(options, subject).and_then(|linked| row(&linked)) {
             println!("| {} | error: {error} |", subject.name);
             errors += 1;
         }
@@ -100,20 +111,21 @@ fn each(options: &Options, subjects: &[&Subject], mut row: impl FnMut(&Linked) -
 }
 
 /// Links each program and prints the shell command that hunts it, without measuring anything. Returns the number of errors.
-pub fn link_only(options: &Options, subjects: &[&Subject]) -> usize {
-    each(options, subjects, |linked| {
-        linked.set_up()?;
+pub fn link_and_print_commands(options: &VerdictBenchOptions, subjects: &[&BenchmarkedProgram]) -> usize {
+    for_each_linked_program(options, subjects, |linked| {
+        linked.set_up_working_directory()?;
         println!("{:?}", linked.workload.hunt_command(options, &linked.program, &[]));
         Ok(())
     })
 }
 
-/// Prints the table of unmodified programs. Returns the number of errors.
-pub fn unmodified(options: &Options, subjects: &[&Subject]) -> usize {
+/// Measures `deadheat hunt` and ThreadSanitizer on each of these real programs, and prints the table of results. Returns the number of
+/// errors.
+pub fn measure_and_print_table(options: &VerdictBenchOptions, subjects: &[&BenchmarkedProgram]) -> usize {
     if subjects.is_empty() {
         return 0;
     }
-    print_header(&[
+    print_markdown_table_header(&[
         "program",
         "TSan s",
         "hunt s",
@@ -125,13 +137,13 @@ pub fn unmodified(options: &Options, subjects: &[&Subject]) -> usize {
         "holds",
     ]);
     let mut held = 0;
-    let errors = each(options, subjects, |linked| {
-        let tsan = linked.baseline()?;
-        let hunt = linked.hunt()?;
+    let errors = for_each_linked_program(options, subjects, |linked| {
+        let tsan = linked.median_tsan_cpu_seconds()?;
+        let hunt = linked.run_default_hunt()?;
         let (cpu, report, race_in) = (hunt.usage.cpu, &hunt.report, linked.subject.race_in);
-        let bound = (BOUND_IN_TSAN_RUNS * tsan).max(MINIMUM_BOUND);
+        let bound = (MAX_HUNT_COST_IN_TSAN_RUNS * tsan).max(MIN_HUNT_CPU_LIMIT_SECONDS);
         let missed = !race_in.is_empty() && !report.shows(race_in);
-        let holds = report.complete() == Some(true) && hunt.ended_by_itself() && cpu <= bound && !missed;
+        let holds = report.complete() == Some(true) && hunt.finished_before_time_limit() && cpu <= bound && !missed;
         held += usize::from(holds);
         println!(
             "| {} | {tsan:.3} | {cpu:.2} | {:.1} | {bound:.1} | {} | {} | {}{} | {} |",

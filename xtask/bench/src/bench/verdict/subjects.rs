@@ -5,7 +5,7 @@ use crate::real::recipe::{Program, Task};
 
 /// Where the sources of a benchmarked program come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Origin {
+pub enum ProgramSourceOrigin {
     /// The Debian source package `Program::package`.
     Debian,
     /// The unit tests of the crate in the directory `Program::package` of this repository.
@@ -13,16 +13,16 @@ pub enum Origin {
 }
 
 /// A real program with one workload: one row of the benchmark's table.
-pub struct Subject {
+pub struct BenchmarkedProgram {
     pub name: String,
     pub program: &'static Program,
-    pub origin: Origin,
+    pub origin: ProgramSourceOrigin,
     pub task: &'static Task,
     /// If not empty, the hunt must prove a race with an access in one of these functions.
     pub race_in: &'static [&'static str],
 }
 
-const fn task(name: &'static str, setup: &'static str, arguments: &'static [&'static str]) -> Task {
+const fn new_workload(name: &'static str, setup: &'static str, arguments: &'static [&'static str]) -> Task {
     Task {
         name,
         setup,
@@ -33,27 +33,27 @@ const fn task(name: &'static str, setup: &'static str, arguments: &'static [&'st
     }
 }
 
-const ZSTD: Task = task("zstd", "cp \"$INPUT\" in.bin", &["-q", "-T2", "-1", "in.bin"]);
+const ZSTD_WORKLOAD: Task = new_workload("zstd", "cp \"$INPUT\" in.bin", &["-q", "-T2", "-1", "in.bin"]);
 
-const XZ_COMPRESS: Task = task(
+const XZ_COMPRESS_WORKLOAD: Task = new_workload(
     "xz-compress",
     "head -c 1000000 \"$INPUT\" > in.bin",
     &["-T2", "-1", "--block-size=256KiB", "in.bin"],
 );
 
-const XZ_DECOMPRESS: Task = task(
+const XZ_DECOMPRESS_WORKLOAD: Task = new_workload(
     "xz-decompress",
     "head -c 1000000 \"$INPUT\" > in.bin; \"$PROGRAM\" -T2 -1 --block-size=256KiB in.bin",
     &["-d", "-T2", "in.bin.xz"],
 );
 
-const PBZIP2: Task = task(
+const PBZIP2_WORKLOAD: Task = new_workload(
     "pbzip2",
     "head -c 2000000 \"$INPUT\" > in.bin",
     &["-p3", "-b5", "in.bin"],
 );
 
-const LEVELDB: Task = task(
+const LEVELDB_WORKLOAD: Task = new_workload(
     "leveldb",
     "",
     &[
@@ -65,22 +65,22 @@ const LEVELDB: Task = task(
 );
 
 /// The workload of mksquashfs. Each input file fills one block and leaves a fragment.
-const MKSQUASHFS: Task = task(
+const MKSQUASHFS_WORKLOAD: Task = new_workload(
     "mksquashfs",
     "mkdir in; head -c 2000000 \"$INPUT\" | split -b 200k - in/part",
     SQUASHFS,
 );
 
-const TOKIO: Task = task("tokio", "", &["--exact", "empty", "--test-threads=1"]);
+const TOKIO_WORKLOAD: Task = new_workload("tokio", "", &["--exact", "empty", "--test-threads=1"]);
 
-const CWEBP: Task = task(
+const CWEBP_WORKLOAD: Task = new_workload(
     "cwebp",
     "{ printf 'P6\\n512 384\\n255\\n'; head -c 589824 \"$INPUT\"; } > in.ppm",
     &["-quiet", "-mt", "in.ppm", "-o", "out.webp"],
 );
 
 /// The workload of x264: twenty frames of a texture that moves by one pixel in each direction.
-const X264: Task = task(
+const X264_WORKLOAD: Task = new_workload(
     "x264",
     "for i in $(seq 20); do tail -c +$((i * 177)) \"$INPUT\" | head -c 38016; done > in.yuv",
     &[
@@ -94,7 +94,12 @@ const X264: Task = task(
     ],
 );
 
-const fn program(name: &'static str, package: &'static str, build: &'static str, file: &'static str) -> Program {
+const fn new_build_recipe(
+    name: &'static str,
+    package: &'static str,
+    build: &'static str,
+    file: &'static str,
+) -> Program {
     Program {
         name,
         package,
@@ -111,12 +116,12 @@ const fn program(name: &'static str, package: &'static str, build: &'static str,
     }
 }
 
-const TOKIO_TEST: Program = Program {
+const TOKIO_TEST_BUILD_RECIPE: Program = Program {
     environment: &[("RUST_BACKTRACE", "0")],
-    ..program("tokio", "benches/verdict/tokio", "", "tokio-test")
+    ..new_build_recipe("tokio", "benches/verdict/tokio", "", "tokio-test")
 };
 
-const LIBWEBP: Program = program(
+const LIBWEBP_BUILD_RECIPE: Program = new_build_recipe(
     "cwebp",
     "libwebp",
     "make -f makefile.unix examples/cwebp CC=\"$CC\" CFLAGS='-g -O1 -DWEBP_USE_THREAD' EXTRA_FLAGS=-pthread \
@@ -124,7 +129,7 @@ const LIBWEBP: Program = program(
     "examples/cwebp",
 );
 
-const X264_ENCODER: Program = program(
+const X264_BUILD_RECIPE: Program = new_build_recipe(
     "x264",
     "x264",
     "./configure --disable-asm --disable-opencl --disable-avs --disable-swscale --disable-lavf --disable-ffms \
@@ -133,38 +138,38 @@ make x264",
     "x264",
 );
 
-fn recipe(name: &str) -> &'static Program {
+fn build_recipe_by_name(name: &str) -> &'static Program {
     let found = PROGRAMS.iter().find(|program| program.name == name);
     found.expect("the benchmark names only programs that have a recipe")
 }
 
-fn subject(program: &'static Program, task: &'static Task) -> Subject {
-    Subject {
+fn debian_program_benchmark(program: &'static Program, task: &'static Task) -> BenchmarkedProgram {
+    BenchmarkedProgram {
         name: task.name.to_owned(),
         program,
-        origin: Origin::Debian,
+        origin: ProgramSourceOrigin::Debian,
         task,
         race_in: &[],
     }
 }
 
-/// The real programs of the benchmark. The default hunt of each must be complete within its limit of CPU time.
-pub fn unmodified() -> Vec<Subject> {
+/// The real programs of the benchmark. For each, `deadheat hunt` with default options must complete its search within a limit of CPU time.
+pub fn all_benchmarked_programs() -> Vec<BenchmarkedProgram> {
     vec![
-        subject(recipe("zstd"), &ZSTD),
-        subject(recipe("xz"), &XZ_COMPRESS),
-        Subject {
+        debian_program_benchmark(build_recipe_by_name("zstd"), &ZSTD_WORKLOAD),
+        debian_program_benchmark(build_recipe_by_name("xz"), &XZ_COMPRESS_WORKLOAD),
+        BenchmarkedProgram {
             race_in: &["worker_decoder"],
-            ..subject(recipe("xz"), &XZ_DECOMPRESS)
+            ..debian_program_benchmark(build_recipe_by_name("xz"), &XZ_DECOMPRESS_WORKLOAD)
         },
-        subject(recipe("pbzip2"), &PBZIP2),
-        subject(recipe("leveldb"), &LEVELDB),
-        subject(recipe("squashfs"), &MKSQUASHFS),
-        Subject {
-            origin: Origin::Crate,
-            ..subject(&TOKIO_TEST, &TOKIO)
+        debian_program_benchmark(build_recipe_by_name("pbzip2"), &PBZIP2_WORKLOAD),
+        debian_program_benchmark(build_recipe_by_name("leveldb"), &LEVELDB_WORKLOAD),
+        debian_program_benchmark(build_recipe_by_name("squashfs"), &MKSQUASHFS_WORKLOAD),
+        BenchmarkedProgram {
+            origin: ProgramSourceOrigin::Crate,
+            ..debian_program_benchmark(&TOKIO_TEST_BUILD_RECIPE, &TOKIO_WORKLOAD)
         },
-        subject(&LIBWEBP, &CWEBP),
-        subject(&X264_ENCODER, &X264),
+        debian_program_benchmark(&LIBWEBP_BUILD_RECIPE, &CWEBP_WORKLOAD),
+        debian_program_benchmark(&X264_BUILD_RECIPE, &X264_WORKLOAD),
     ]
 }

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use super::cpu_time::{self, Usage};
-use super::{Fallible, Options, empty_directory};
+use super::cpu_time::{self, CommandResourceUsage};
+use super::{BenchResult, VerdictBenchOptions, recreate_empty_directory};
 use crate::real::hunt::Report;
 
-/// The time limit of a default hunt.
-const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
+/// The time limit that `deadheat hunt` has by default.
+const DEFAULT_HUNT_TIME_LIMIT: Duration = Duration::from_secs(60);
 
-/// How a program is run.
+/// The arguments, environment and directory with which a benchmarked program is run.
 pub struct Workload<'a> {
     pub arguments: &'a [&'a str],
     pub environment: &'a [(&'a str, &'a str)],
@@ -21,15 +21,15 @@ pub struct Workload<'a> {
 }
 
 /// The resource usage and the report of a finished hunt.
-pub struct Hunt {
-    pub usage: Usage,
+pub struct MeasuredHunt {
+    pub usage: CommandResourceUsage,
     pub report: Report,
 }
 
-impl Hunt {
-    /// Whether the hunt ended before the default budget did.
-    pub fn ended_by_itself(&self) -> bool {
-        self.usage.wall < DEFAULT_BUDGET
+impl MeasuredHunt {
+    /// Whether `deadheat hunt` finished before its default time limit.
+    pub fn finished_before_time_limit(&self) -> bool {
+        self.usage.wall < DEFAULT_HUNT_TIME_LIMIT
     }
 }
 
@@ -39,48 +39,55 @@ impl Workload<'_> {
     }
 
     /// The `deadheat hunt` command for a program with this workload.
-    pub fn hunt_command(&self, options: &Options, program: &Path, hunt_options: &[&str]) -> Command {
-        let mut command = Command::new(options.tool());
-        command.arg("hunt").args(hunt_options).args(&options.hunt);
+    pub fn hunt_command(&self, options: &VerdictBenchOptions, program: &Path, hunt_options: &[&str]) -> Command {
+        let mut command = Command::new(options.deadheat_executable());
+        command.arg("hunt").args(hunt_options).args(&options.extra_hunt_options);
         command.arg("--").arg(program);
-        self.add_arguments(&mut command);
+        self.apply_args_env_and_directory(&mut command);
         command
     }
 
-    /// Hunts with a fresh store. The store, the report and the log stay in the directory `name`.
-    pub fn hunt(&self, options: &Options, program: &Path, name: &str, hunt_options: &[&str]) -> Fallible<Hunt> {
+    /// Runs and measures `deadheat hunt` on the program, with an empty store of results. The store, the report and the log stay in the
+    /// directory `name`.
+    pub fn run_and_measure_hunt(
+        &self,
+        options: &VerdictBenchOptions,
+        program: &Path,
+        name: &str,
+        hunt_options: &[&str],
+    ) -> BenchResult<MeasuredHunt> {
         let results = self.directory.join(name);
-        empty_directory(&results)?;
+        recreate_empty_directory(&results)?;
         let [store, report, log] = ["store", "report.json", "log"].map(|file| results.join(file));
         let (store_path, report_path) = (store.to_string_lossy(), report.to_string_lossy());
         let mut all = vec!["--format", "json", "--store", &store_path, "--output", &report_path];
         all.extend(hunt_options);
-        let usage = logged(&mut self.hunt_command(options, program, &all), &log)?;
+        let usage = measure_with_output_logged(&mut self.hunt_command(options, program, &all), &log)?;
         let json = fs::read_to_string(&report).unwrap_or_default();
         let failed = |error| format!("{error}; the hunt ended with {}, see {}", usage.status, log.display());
         let report = Report::read(&json).map_err(failed)?;
-        Ok(Hunt { usage, report })
+        Ok(MeasuredHunt { usage, report })
     }
 
     /// Runs a program that was built with ThreadSanitizer.
-    pub fn run_sanitized(&self, program: &Path, tsan_options: &str) -> Fallible<Usage> {
+    pub fn run_under_tsan(&self, program: &Path, tsan_options: &str) -> BenchResult<CommandResourceUsage> {
         let mut command = Command::new(program);
-        self.add_arguments(&mut command);
-        logged(command.env("TSAN_OPTIONS", tsan_options), &self.sanitizer_log())
+        self.apply_args_env_and_directory(&mut command);
+        measure_with_output_logged(command.env("TSAN_OPTIONS", tsan_options), &self.tsan_log_path())
     }
 
     /// The path of the file with the output of the last run under ThreadSanitizer.
-    pub fn sanitizer_log(&self) -> PathBuf {
+    pub fn tsan_log_path(&self) -> PathBuf {
         self.directory.join("tsan.log")
     }
 
-    fn add_arguments(&self, command: &mut Command) {
+    fn apply_args_env_and_directory(&self, command: &mut Command) {
         command.args(self.arguments).envs(self.environment.iter().copied());
         command.current_dir(self.working_directory());
     }
 }
 
-fn logged(command: &mut Command, log: &Path) -> Fallible<Usage> {
+fn measure_with_output_logged(command: &mut Command, log: &Path) -> BenchResult<CommandResourceUsage> {
     let file = File::create(log)?;
-    cpu_time::measure(command.stdout(file.try_clone()?).stderr(file))
+    cpu_time::run_and_measure_cpu_time(command.stdout(file.try_clone()?).stderr(file))
 }

@@ -10,7 +10,7 @@ use deadheat_wire::record::Misuse;
 use proptest::prelude::*;
 
 /// Generates a run that passes, fails or is overdue, and may also record a thread leak or an unlock of an unlocked lock.
-fn run() -> impl Strategy<Value = Run> {
+fn arbitrary_run() -> impl Strategy<Value = Run> {
     let kinds = prop::sample::select(vec![MisuseKind::ThreadLeak, MisuseKind::UnlockUnlocked]);
     let misuse = prop::option::weighted(0.3, (kinds, 0..3u64));
     (0..4, prop::bool::weighted(0.1), misuse).prop_map(|(status, is_overdue, misuse)| {
@@ -36,32 +36,32 @@ fn run() -> impl Strategy<Value = Run> {
 
 proptest! {
     #[test]
-    fn every_sign_gets_one_claim_and_only_an_excuse_closes_it(
-        batches in prop::collection::vec(prop::collection::vec((run(), any::<bool>()), 0..6), 1..5),
+    fn each_symptom_is_tracked_once_until_dismissed(
+        batches in prop::collection::vec(prop::collection::vec((arbitrary_run(), any::<bool>()), 0..6), 1..5),
     ) {
         let (suppressions, plan, log) = (Suppressions::default(), Baseline::plan(), Log::default());
-        let mut ledger = Ledger::new(Acceptance { suppressions: &suppressions, has_baseline: false, fails_on: Verdict::Real });
+        let mut ledger = PossibleBugLedger::new(FailCriteria { suppressions: &suppressions, has_baseline: false, fails_on: Verdict::Real });
         for batch in &batches {
             for (run, is_of_search) in batch {
                 log.add_run(&plan, run, || None);
                 is_of_search.then(|| log.submit(&plan, run));
             }
-            ledger.record(log.take());
+            ledger.add_symptoms(log.take());
         }
         let shown = Vec::from_iter(batches.iter().flatten().flat_map(|(run, _)| signs(&plan, run)));
-        let claims = BTreeSet::from_iter(shown.iter().map(|sign| ledger.position(sign)));
+        let claims = BTreeSet::from_iter(shown.iter().map(|sign| ledger.symptom_index(sign)));
         prop_assert_eq!(claims, BTreeSet::from_iter((0..ledger.signs.len()).map(Some)));
-        let has_failure = shown.iter().any(|sign| !sign.is_hazard() && !matches!(sign, Sign::Overdue));
-        prop_assert_eq!(ledger.remaining().is_empty(), !has_failure);
+        let has_failure = shown.iter().any(|sign| !sign.is_permitted_misuse() && !matches!(sign, Sign::Overdue));
+        prop_assert_eq!(ledger.remaining_work().is_empty(), !has_failure);
 
         // Each claim is offered for a proof, and no excuse lets a search end early.
-        while let Some(index) = ledger.due(true) {
-            ledger.signs[index].decided = Some(State::Excused(Excuse::Suppressed));
-            let mut view = View::default();
-            ledger.describe(&mut view);
+        while let Some(index) = ledger.next_to_prove(true) {
+            ledger.signs[index].decided = Some(BugProofState::Excused(DismissalReason::Suppressed));
+            let mut view = FindingsView::default();
+            ledger.fill_planner_summary(&mut view);
             prop_assert!(!(view.fails_test || view.has_failure || view.has_harmful_race));
         }
-        prop_assert!(ledger.signs.iter().all(|claim| matches!(claim.state(), State::Excused(_))));
-        prop_assert!(ledger.remaining().is_empty());
+        prop_assert!(ledger.signs.iter().all(|claim| matches!(claim.state(), BugProofState::Excused(_))));
+        prop_assert!(ledger.remaining_work().is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! Adds the race warnings of the static analysis to the ledger as claims, so that runs can try to prove them.
+//! Adds the race warnings of the static analysis to the hunt's possible bugs, so that runs can try to prove them.
 //!
 //! A warning names two source locations. Directed runs target all copies of the instrumented accesses there, and prove the warning by the
 //! same rules as a predicted pair. A warning that the dynamic detector has predicted too is left to that candidate.
@@ -6,20 +6,20 @@
 use crate::predict::candidate::Candidate;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
-use crate::session::hunt::claim::{Claim, Warning};
-use crate::session::hunt::hunter::Hunter;
+use crate::session::hunt::claim::{TestableWarning, TrackedBug};
+use crate::session::hunt::hunter::HuntState;
 use deadheat_confirm::Case;
 use deadheat_model::{AccessKind, FindingKind, SiteKind};
 use deadheat_report::finding::Access;
-use deadheat_report::notice::StaticWarnings;
+use deadheat_report::notice::StaticWarningOutcomes;
 use deadheat_wire::plan::Targets;
 use std::collections::{HashMap, HashSet};
 
 /// An index of the instrumented statements by source file and line.
-struct Places<'a>(HashMap<(&'a str, u32), Vec<&'a Statement>>);
+struct StatementsByLine<'a>(HashMap<(&'a str, u32), Vec<&'a Statement>>);
 
-impl<'a> Places<'a> {
-    fn of(sites: &'a SiteIndex) -> Places<'a> {
+impl<'a> StatementsByLine<'a> {
+    fn from_sites(sites: &'a SiteIndex) -> StatementsByLine<'a> {
         let mut places: HashMap<_, Vec<_>> = HashMap::new();
         for statement in sites.all().filter(|s| s.line > 0) {
             places
@@ -27,19 +27,22 @@ impl<'a> Places<'a> {
                 .or_default()
                 .push(statement);
         }
-        Places(places)
+        StatementsByLine(places)
     }
 
     /// The statements that can perform `access`: those at its exact column, or else all matching ones on its line.
-    fn making(&self, access: &Access) -> Vec<&'a Statement> {
+    fn statements_for(&self, access: &Access) -> Vec<&'a Statement> {
         let on_line = self.0.get(&(&*access.file, access.line)).into_iter().flatten();
-        let makes: Vec<&Statement> = on_line.copied().filter(|s| makes(s.kind, access)).collect();
+        let makes: Vec<&Statement> = on_line
+            .copied()
+            .filter(|s| can_perform_access(s.kind, access))
+            .collect();
         let exact: Vec<&Statement> = makes.iter().copied().filter(|s| s.column == access.column).collect();
         if exact.is_empty() { makes } else { exact }
     }
 }
 
-fn makes(kind: SiteKind, access: &Access) -> bool {
+fn can_perform_access(kind: SiteKind, access: &Access) -> bool {
     let does = match access.kind {
         AccessKind::Read => kind != SiteKind::Write && kind != SiteKind::AtomicStore && kind != SiteKind::Free,
         AccessKind::Write | AccessKind::ReadWrite => kind.writes() && kind != SiteKind::Free,
@@ -48,16 +51,20 @@ fn makes(kind: SiteKind, access: &Access) -> bool {
     does && kind.is_atomic() == access.atomic
 }
 
-/// Adds the static analysis's race warnings to the hunt's ledger. Does nothing if they were already added.
-pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
+/// Adds the static analysis's race warnings to the hunt's possible bugs. Does nothing if they were already added.
+pub(in crate::session::hunt) fn add_static_warnings(hunter: &mut HuntState<'_>) {
     if hunter.options.warnings.is_empty() || hunter.proofs.warnings.is_some() {
         return;
     }
     let (sites, ledger) = (&hunter.phase.sites, &mut hunter.ledger);
-    let races = ledger.races.iter().filter(|claim| claim.is_listed());
+    let races = ledger.races.iter().filter(|claim| claim.is_reportable());
     let statements = |candidate: &Candidate| (candidate.first.clone(), candidate.second.clone());
     let predicted = HashSet::<_>::from_iter(races.map(|claim| statements(&claim.about.candidate)));
-    let (places, mut counts, mut without_sites) = (Places::of(sites), StaticWarnings::default(), Vec::new());
+    let (places, mut counts, mut without_sites) = (
+        StatementsByLine::from_sites(sites),
+        StaticWarningOutcomes::default(),
+        Vec::new(),
+    );
     let copies = |statements: &[&Statement]| {
         let mut all = Vec::from_iter(statements.iter().flat_map(|statement| sites.copies(statement)));
         all.sort_unstable();
@@ -65,11 +72,11 @@ pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
         all
     };
     for warning in hunter.options.warnings.iter() {
-        let is_wanted = ledger.suppresses(warning).is_none() && warning.kind == FindingKind::DataRace;
+        let is_wanted = ledger.apply_suppressions(warning).is_none() && warning.kind == FindingKind::DataRace;
         let ([first, second], true) = (&warning.accesses[..], is_wanted) else {
             continue;
         };
-        let (first, second) = (places.making(first), places.making(second));
+        let (first, second) = (places.statements_for(first), places.statements_for(second));
         let is_predicted = |a: &Statement, b: &Statement| predicted.contains(&(a.min(b).clone(), a.max(b).clone()));
         if first.is_empty() || second.is_empty() {
             without_sites.push(warning.clone());
@@ -84,14 +91,14 @@ pub(in crate::session::hunt) fn add_warnings(hunter: &mut Hunter<'_>) {
                 ..Targets::default()
             });
             let finding = warning.clone();
-            ledger.warnings.push(Claim::new(Warning { finding, case }));
+            ledger.warnings.push(TrackedBug::new(TestableWarning { finding, case }));
         }
     }
     hunter.proofs.warnings = Some((counts, without_sites));
 }
 
 /// Converts a proven static warning into a race candidate for the two statements that raced, with a copy of `case` aimed at them.
-pub(in crate::session::hunt) fn as_race(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
+pub(in crate::session::hunt) fn warning_to_race(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
     let candidate = Candidate::shown_by(case, sites)?;
     let mut case = case.clone();
     case.targets = Targets {

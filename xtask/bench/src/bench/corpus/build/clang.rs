@@ -9,85 +9,107 @@ use std::process::Command;
 use anyhow::Result;
 use rayon::prelude::*;
 
-use super::super::project::Language;
-use super::super::source::{self, matching};
-use super::{Build, Compiled, Stamp, Workspace, runtime};
+use super::super::project::ProjectLanguage;
+use super::super::source::{self, files_matching_globs};
+use super::{BuildInputsStamp, BuildInstrumentation, CompilationResult, ProjectBuildDirectory, mutant_runtime_path};
 
-const FLAGS: [&str; 6] = ["-O1", "-g", "-w", "-pthread", "-D_GNU_SOURCE", "-ferror-limit=0"];
+const COMMON_COMPILER_FLAGS: [&str; 6] = ["-O1", "-g", "-w", "-pthread", "-D_GNU_SOURCE", "-ferror-limit=0"];
 
-pub(super) fn build(workspace: &Workspace<'_>, build: Build, sources: u64) -> Result<Compiled> {
-    let (project, tree) = (workspace.project, workspace.tree());
-    let compiler = if build == Build::Tsan23 { Build::Tsan22 } else { build };
-    let objects = workspace.output(compiler).with_extension("objects");
-    let [pass, deadheat_runtime] = workspace.deadheat_parts(build)?;
-    let shared = matching(&tree, &project.sources)?;
+pub(super) fn build_c_or_cxx_tests(
+    workspace: &ProjectBuildDirectory<'_>,
+    build: BuildInstrumentation,
+    sources: u64,
+) -> Result<CompilationResult> {
+    let (project, tree) = (workspace.project, workspace.source_directory());
+    let compiler = if build == BuildInstrumentation::Tsan23 {
+        BuildInstrumentation::Tsan22
+    } else {
+        build
+    };
+    let objects = workspace.output_directory(compiler).with_extension("objects");
+    let [pass, deadheat_runtime] = workspace.pass_and_runtime_hashes(build)?;
+    let shared = files_matching_globs(&tree, &project.sources)?;
     let mut programs = Vec::new();
     for (name, patterns) in &project.programs {
-        programs.push((name, [matching(&tree, patterns)?, shared.clone()].concat()));
+        programs.push((name, [files_matching_globs(&tree, patterns)?, shared.clone()].concat()));
     }
     let inputs = (
         sources,
         &project.flags,
         &programs,
         pass,
-        fs::read(runtime("mutants.h"))?,
+        fs::read(mutant_runtime_path("mutants.h"))?,
     );
-    if let Some(stamp) = Stamp::if_outdated(&objects, &inputs)? {
+    if let Some(stamp) = BuildInputsStamp::clear_directory_if_outdated(&objects, &inputs)? {
         let mut files: Vec<&String> = programs.iter().flat_map(|(_, files)| files).collect();
         files.sort();
         files.dedup();
         let compiled = files
             .par_iter()
-            .map(|file| compile(workspace, compiler, file, &objects));
+            .map(|file| compile_source_file(workspace, compiler, file, &objects));
         let errors: String = compiled.collect::<Result<_>>()?;
         if !errors.is_empty() {
             return Ok(Err(errors));
         }
-        stamp.write()?;
+        stamp.mark_up_to_date()?;
     }
-    let output = workspace.output(build);
-    if let Some(stamp) = Stamp::if_outdated(&output, (inputs, &project.libraries, deadheat_runtime))? {
+    let output = workspace.output_directory(build);
+    if let Some(stamp) =
+        BuildInputsStamp::clear_directory_if_outdated(&output, (inputs, &project.libraries, deadheat_runtime))?
+    {
         for (name, files) in &programs {
-            let has_cxx = project.language == Language::Cxx || !files.iter().all(|file| file.ends_with(".c"));
-            let mut link = driver(workspace, build, has_cxx);
-            if build == Build::Tsan23 {
-                link.arg("-resource-dir").arg(source::tsan_23(&workspace.places.cache)?);
+            let has_cxx = project.language == ProjectLanguage::Cxx || !files.iter().all(|file| file.ends_with(".c"));
+            let mut link = compiler_command(workspace, build, has_cxx);
+            if build == BuildInstrumentation::Tsan23 {
+                link.arg("-resource-dir")
+                    .arg(source::fetch_tsan_23_resource_dir(&workspace.places.cache)?);
             }
-            link.args(files.iter().map(|file| object(&objects, file)));
-            source::run(link.args(&project.libraries).arg("-o").arg(output.join(name)))?;
+            link.args(files.iter().map(|file| object_file_path(&objects, file)));
+            source::run_and_capture_stdout(link.args(&project.libraries).arg("-o").arg(output.join(name)))?;
         }
-        stamp.write()?;
+        stamp.mark_up_to_date()?;
     }
     Ok(Ok(()))
 }
 
-fn driver(workspace: &Workspace<'_>, build: Build, is_cxx: bool) -> Command {
+fn compiler_command(workspace: &ProjectBuildDirectory<'_>, build: BuildInstrumentation, is_cxx: bool) -> Command {
     let mut driver = Command::new(match (build, is_cxx) {
-        (Build::Deadheat, false) => workspace.places.dist.join("bin/deadheat-cc"),
-        (Build::Deadheat, true) => workspace.places.dist.join("bin/deadheat-c++"),
+        (BuildInstrumentation::Deadheat, false) => workspace.places.dist.join("bin/deadheat-cc"),
+        (BuildInstrumentation::Deadheat, true) => workspace.places.dist.join("bin/deadheat-c++"),
         (_, false) => "clang-22".into(),
         (_, true) => "clang++-22".into(),
     });
-    driver.args(FLAGS).current_dir(workspace.tree()).args(match build {
-        Build::Native => Some("-DMUTANT_PROBES"),
-        Build::Tsan22 | Build::Tsan23 => Some("-fsanitize=thread"),
-        Build::Deadheat => None,
-    });
+    driver
+        .args(COMMON_COMPILER_FLAGS)
+        .current_dir(workspace.source_directory())
+        .args(match build {
+            BuildInstrumentation::Native => Some("-DMUTANT_PROBES"),
+            BuildInstrumentation::Tsan22 | BuildInstrumentation::Tsan23 => Some("-fsanitize=thread"),
+            BuildInstrumentation::Deadheat => None,
+        });
     driver
 }
 
-fn object(objects: &Path, file: &str) -> PathBuf {
+fn object_file_path(objects: &Path, file: &str) -> PathBuf {
     objects.join(file.replace('/', "-") + ".o")
 }
 
 /// Compiles one source file into `objects`. Returns the compiler's errors, or an empty string on success.
-fn compile(workspace: &Workspace<'_>, build: Build, file: &str, objects: &Path) -> Result<String> {
-    let mut compile = driver(workspace, build, !file.ends_with(".c"));
+fn compile_source_file(
+    workspace: &ProjectBuildDirectory<'_>,
+    build: BuildInstrumentation,
+    file: &str,
+    objects: &Path,
+) -> Result<String> {
+    let mut compile = compiler_command(workspace, build, !file.ends_with(".c"));
     compile
         .arg("-include")
-        .arg(runtime("mutants.h"))
+        .arg(mutant_runtime_path("mutants.h"))
         .args(&workspace.project.flags);
-    let output = compile.args(["-c", file, "-o"]).arg(object(objects, file)).output()?;
+    let output = compile
+        .args(["-c", file, "-o"])
+        .arg(object_file_path(objects, file))
+        .output()?;
     Ok(match output.status.success() {
         true => String::new(),
         false => format!("{file}: {}\n{}", output.status, String::from_utf8_lossy(&output.stderr)),

@@ -5,30 +5,31 @@
 use std::fs;
 use std::process::Command;
 
-use super::super::mutant::apply;
-use super::super::project::{self, Project};
-use super::super::source::run;
-use super::mutants;
+use super::super::mutant::insert_mutants;
+use super::super::project::{self, CorpusProject};
+use super::super::source::run_and_capture_stdout;
+use super::find_mutants_in_file;
 
-fn project(language: &str) -> Project {
+fn minimal_project(language: &str) -> CorpusProject {
     let recipe = format!("language = '{language}'\nhalf = 'tuning'\nsource.crate = ''\nmutate = []\ntests = []");
     toml::from_str(&recipe).unwrap()
 }
 
 /// For each mutant that changes the output: its operator, its line, and that output. The first entry is the unmutated program's.
-fn outputs(language: &str, file: &str, source: &str, build: &str) -> Vec<String> {
+fn outputs_changed_by_mutants(language: &str, file: &str, source: &str, build: &str) -> Vec<String> {
     let (directory, mutants) = (
         tempfile::tempdir().unwrap(),
-        mutants(&project(language), file, source).unwrap(),
+        find_mutants_in_file(&minimal_project(language), file, source).unwrap(),
     );
-    let rewritten = apply(source, (1..).zip(&mutants));
+    let rewritten = insert_mutants(source, (1..).zip(&mutants));
     assert_eq!(rewritten.lines().count(), source.lines().count());
     fs::write(directory.path().join(file), rewritten).unwrap();
     let mut shell = Command::new("sh");
-    shell.env("RUNTIME", project::directory().join("runtime"));
-    run(shell.args(["-ec", build]).current_dir(&directory)).unwrap();
+    shell.env("RUNTIME", project::corpus_directory().join("runtime"));
+    run_and_capture_stdout(shell.args(["-ec", build]).current_dir(&directory)).unwrap();
     let program = directory.path().join("program");
-    let output = |number: usize| run(Command::new(&program).env("MUTANT", number.to_string())).unwrap();
+    let output =
+        |number: usize| run_and_capture_stdout(Command::new(&program).env("MUTANT", number.to_string())).unwrap();
     let (usual, named) = (
         output(0),
         (1..).zip(&mutants).map(|(number, mutant)| (mutant, output(number))),
@@ -40,7 +41,7 @@ fn outputs(language: &str, file: &str, source: &str, build: &str) -> Vec<String>
 }
 
 /// A C program that defines the pthread functions itself, to print each call. A capital letter is a lock, and the small one its unlock.
-const C: &str = r#"int putchar(int);
+const C_TEST_PROGRAM: &str = r#"int putchar(int);
 #undef pthread_mutex_lock
 #undef pthread_mutex_unlock
 pthread_mutex_t a, b;
@@ -82,13 +83,13 @@ fn each_operator_changes_the_operations_of_a_c_program() {
         "one 21: AwwB+b=1aj",
         "join 23: AwwB+b=*a",
     ];
-    let (mut found, mut expected) = (outputs("C", "a.c", C, build), expected);
+    let (mut found, mut expected) = (outputs_changed_by_mutants("C", "a.c", C_TEST_PROGRAM, build), expected);
     found.sort();
     expected.sort_unstable();
     assert_eq!(found, expected);
 }
 
-const CXX: &str = r#"#include <atomic>
+const CXX_TEST_PROGRAM: &str = r#"#include <atomic>
 #include <cstdio>
 #include <mutex>
 struct Atomic {
@@ -119,10 +120,13 @@ fn atomics_and_predicates_are_mutated_in_cxx() {
         "once 16: add/3 wait store7/5 ",
         "order 18: add/3 wait wait store7/0 ",
     ];
-    assert_eq!(outputs("C++", "a.cc", CXX, build), expected);
+    assert_eq!(
+        outputs_changed_by_mutants("C++", "a.cc", CXX_TEST_PROGRAM, build),
+        expected
+    );
 }
 
-const RUST: &str = r#"use std::sync::atomic::Ordering::{self, Release};
+const RUST_TEST_PROGRAM: &str = r#"use std::sync::atomic::Ordering::{self, Release};
 struct Shared;
 impl Shared {
     fn load(&self, _: Ordering) -> u8 { print!("load "); 5 }
@@ -164,9 +168,12 @@ fn the_operators_of_rust_leave_its_tests_unchanged() {
         "one 20: lock wait wait act add/Release one join",
         "join 21: lock wait wait act add/Release all ",
     ];
-    assert_eq!(outputs("Rust", "a.rs", RUST, build), expected);
+    assert_eq!(
+        outputs_changed_by_mutants("Rust", "a.rs", RUST_TEST_PROGRAM, build),
+        expected
+    );
     assert!(
-        mutants(&project("Rust"), "a.rs", RUST)
+        find_mutants_in_file(&minimal_project("Rust"), "a.rs", RUST_TEST_PROGRAM)
             .unwrap()
             .iter()
             .all(|mutant| mutant.line < 23)
