@@ -288,5 +288,5 @@ fn a_story_says_for_how_long_threads_must_stall() {
     let place = Place::new("stalled");
     place.build("sleeps", SLEEPS);
     let (status, told) = place.run(&["hunt", "--fail-on", "timing", "--", "./sleeps"]);
-    assert!(status == 1 && told.contains("other threads stall (400 ms)"), "{told}");
+    assert!(status == 1 && told.contains("threads are delayed for 400 ms"), "{told}");
 }

@@ -184,7 +184,7 @@ fn an_interrupt_leaves_the_other_inputs_out_and_says_so() {
     let out = text(&child.wait_with_output().expect("the tool ends"));
     assert!(last_line(&out).starts_with("failed: "), "{out}");
     assert!(
-        out.contains("not checked: 2 inputs;") && out.contains("not checked: what the interrupt"),
+        out.contains("not checked: 2 inputs;") && out.contains("search, which was interrupted"),
         "{out}"
     );
 }

@@ -49,6 +49,9 @@ pub struct Concurrency {
     pub reached: Files,
     /// For each program, all its lines that can be covered, with counts of zero. The tests of one program share one entry.
     pub programs: Vec<Arc<Files>>,
+    /// The user has not asked for this coverage. It was measured for an HTML report, so the terminal leaves it out.
+    #[serde(skip)]
+    pub is_only_for_html: bool,
 }
 
 fn add(sum: &mut Files, more: &Files) {

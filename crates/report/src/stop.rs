@@ -69,6 +69,27 @@ impl Trouble {
     pub fn is_result(&self) -> bool {
         matches!(self, Trouble::TestsNotPassed { .. })
     }
+
+    /// The trouble as the terminal shows it. Unlike the text in JSON, this wording may change.
+    pub fn for_terminal(&self) -> String {
+        match self {
+            Trouble::BudgetBeforeDetection => "the time ran out before the first run; raise --budget".into(),
+            Trouble::NoDetectionRunEnded { longest } => format!(
+                "no run ended in time (the longest was stopped after {longest:.0?}), so nothing was checked; \
+                 give the program less to do, or raise --budget and --timeout"
+            ),
+            Trouble::BaselineFailureNotExamined { detail } => {
+                format!(
+                    "the program fails under the default schedule ({detail}), and no time was left to find the cause"
+                )
+            }
+            Trouble::TestsNotExamined(tests) => format!(
+                "{} did not get a first run, because of an error or because the time ran out",
+                count(*tests as u64, "test")
+            ),
+            trouble => trouble.to_string(),
+        }
+    }
 }
 
 impl fmt::Display for Trouble {
@@ -189,6 +210,7 @@ impl Stop {
                     count((*left).into(), "input")
                 )
             }
+            Stop::Trouble(trouble) => trouble.for_terminal(),
             stop => stop.to_string(),
         }
     }

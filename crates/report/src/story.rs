@@ -88,7 +88,7 @@ pub fn heading(story: &Story) -> String {
     };
     match story.stalled_ms {
         0 => format!("trace, {preemptions}:"),
-        ms => format!("trace, {preemptions}, in which a sleep or timeout ends while other threads stall ({ms} ms):"),
+        ms => format!("trace, {preemptions}, in which threads are delayed for {ms} ms, until a sleep or timeout ends:"),
     }
 }
 

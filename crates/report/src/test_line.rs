@@ -140,6 +140,9 @@ pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     }
     // After an interrupt or `--fail-fast` there may be thousands that never started.
     let is_listed = |test: &&TestResult| needs_attention(test) && test.reason != Some(Reason::NotStarted);
+    if !all && tests.iter().any(|test| is_listed(&test)) {
+        out.push_str("tests that need attention:\n");
+    }
     for test in tests.iter().filter(|test| all || is_listed(test)) {
         let _ = writeln!(out, "{}", test.line());
         if needs_attention(test) {

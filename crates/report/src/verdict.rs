@@ -158,7 +158,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
             format!("{} without all directed tries", count(n.into(), "candidate"))
         }
         Remaining::UntestedEdges { count: n } => format!("{} not tested", count(n.into(), "edge")),
-        Remaining::StoppedRuns { count: n } => format!("{} stopped by a limit", count(n.into(), "run")),
+        Remaining::StoppedRuns { count: n } => format!("{} that did not end in time", count(n.into(), "run")),
         Remaining::NotQuiet { .. } => "more schedules with detection".into(),
         Remaining::RandomSchedules => "further runs that look for failures".into(),
         Remaining::InputsNotHunted { count: n } => count(n.into(), "input"),
@@ -172,9 +172,9 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
         Remaining::StaleReads => "runs with stale atomic reads".into(),
         Remaining::DetectionLimit => "accesses beyond an internal limit".into(),
-        Remaining::Interrupted => "what the interrupt cut off".into(),
-        Remaining::FailFast => "what --fail-fast cut off".into(),
-        Remaining::Error => "what an error cut off".into(),
+        Remaining::Interrupted => "the rest of the search, which was interrupted".into(),
+        Remaining::FailFast => "the rest of the search, because of --fail-fast".into(),
+        Remaining::Error => "the rest of the search, because of an error".into(),
         Remaining::MissingShards { count: n } => count(n.into(), "missing shard"),
         Remaining::FailingTests { count: n } => count(n.into(), "failing test"),
         Remaining::UninstrumentedTests { count: n } => count(n.into(), "uninstrumented test"),
@@ -215,7 +215,8 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
     // A suite is not stopped when one of its tests is.
     let is_out_of_runs = stats.stopped == Some(Stop::Tries) || stats.search.ended_by_runs > 0;
-    let is_cut = stats.stopped.is_some() || is_out_of_runs || stats.search.ended_by_budget > 0;
+    let is_out_of_time = stats.stopped == Some(Stop::Budget) || stats.search.ended_by_budget > 0;
+    let is_cut = stats.stopped.is_some() || is_out_of_runs || is_out_of_time;
     match reason {
         Remaining::DetectionLimit => "use a smaller input (--verbose names the limit)",
         Remaining::BoundedRuns => "give the program arguments with which it ends, or a client (--with)",
@@ -253,7 +254,8 @@ pub(crate) fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::NoPassingRun => "fix the failure or the program's arguments; --check can accept another exit status",
         Remaining::UnprovenFailures { .. } => "replay the runs that the notes name",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
-        Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
+        // The end of a budget also stops the runs that are under way, and a longer timeout would not help those.
+        Remaining::StoppedRuns { .. } if !is_out_of_time => "raise --timeout and --budget",
         Remaining::PathsLost { .. } => "list inputs for those paths (--inputs); --verbose says how they were lost",
         Remaining::InputLost => {
             "build the code that the notes name with deadheat, or keep its input as it is (--fixed)"
@@ -347,6 +349,18 @@ mod tests {
         assert_eq!(next_step(edges, &suite), RAISE_TOTAL_BUDGET);
         (suite.stopped, suite.search.ended_by_budget) = (None, 1);
         assert!(next_step(edges, &suite).contains("--budget or --total-budget"));
+    }
+
+    #[test]
+    fn a_run_that_the_budget_has_stopped_needs_no_longer_timeout() {
+        let stopped = Remaining::StoppedRuns { count: 1 };
+        let mut stats = hunt(vec![stopped]);
+        assert_eq!(next_step(stopped, &stats), "raise --timeout and --budget");
+        stats.search.ended_by_budget = 1;
+        assert_eq!(
+            next_step(stopped, &stats),
+            "run the command again with a larger --budget"
+        );
     }
 
     #[test]

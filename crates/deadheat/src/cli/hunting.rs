@@ -172,7 +172,7 @@ impl<'a> Request<'a> {
         let (mut hunt, coverage) = self.session(program, list, options)?;
         hunt.report.notices.extend(notices);
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
-        output::concurrency(&mut hunt, self.runs.concurrency_lcov.as_deref());
+        output::concurrency(&mut hunt, self.runs);
         Ok(output::hunted(&hunt, self.output, self.completeness, coverage))
     }
 

@@ -1,6 +1,6 @@
 //! Writes a report where the user wants it.
 
-use super::arguments::groups::{Completeness, Output};
+use super::arguments::groups::{Completeness, Output, Runs};
 use deadheat_campaign::{Hunt, atomic_file};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::baseline::Baseline;
@@ -55,7 +55,11 @@ pub fn may_announce(quiet: bool, machine_reads_stdout: bool) -> bool {
 }
 
 /// Writes the concurrency coverage, if a file is named. The report is still written if that fails.
-pub fn concurrency(hunt: &mut Hunt, file: Option<&Path>) {
+pub fn concurrency(hunt: &mut Hunt, runs: &Runs) {
+    let file = runs.concurrency_lcov.as_deref();
+    if let Some(coverage) = &mut hunt.report.stats.concurrency {
+        coverage.is_only_for_html = !runs.concurrency_coverage && file.is_none();
+    }
     let lcov = || hunt.report.stats.concurrency.as_ref().map(|coverage| coverage.lcov());
     if let Some(Err(error)) = file.map(|file| write_file(file, &lcov().unwrap_or_default())) {
         hunt.trouble.get_or_insert(Trouble::Error(error));
@@ -141,7 +145,7 @@ fn further(report: &Report, output: &Output, options: &format::Options) -> Resul
 
 fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: Result<(), String>) -> ExitCode {
     if let Some(why) = &hunt.trouble {
-        anstream::eprintln!("deadheat: error: {}", printable_lines(&why.to_string()));
+        anstream::eprintln!("deadheat: error: {}", printable_lines(&why.for_terminal()));
     }
     // Tests that could not be examined do not hide the findings of the others.
     let is_partial = hunt.trouble.as_ref().is_some_and(Trouble::is_partial);

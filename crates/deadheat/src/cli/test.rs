@@ -452,7 +452,7 @@ impl TestOptions {
         if on_stdout && !hunt.report.tests.is_empty() {
             let _ = writeln!(anstream::stdout());
         }
-        output::concurrency(&mut hunt, self.runs.concurrency_lcov.as_deref());
+        output::concurrency(&mut hunt, &self.runs);
         Ok(Some(output::tested(&hunt, &self.output, self.completeness, on_stdout)))
     }
 

@@ -11,7 +11,8 @@ pub fn list_kept(store: &Path) {
     let names = Vec::from_iter(names.unwrap_or_default());
     if !names.is_empty() {
         anstream::eprintln!(
-            "deadheat: the store keeps the values of these environment variables: {}",
+            "deadheat: the results are saved in {}, which keeps the values of these environment variables: {}",
+            printable(&store.display().to_string()),
             printable(&names.join(", "))
         );
     }

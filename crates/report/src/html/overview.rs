@@ -106,7 +106,7 @@ impl<'a> Overview<'a> {
         let counted = [
             (self.tests.len() as u64, "test", ""),
             (stats.runs, "run", ""),
-            (stats.inconclusive.into(), "run", " stopped by a limit"),
+            (stats.inconclusive.into(), "run", " that did not end in time"),
             (stats.suppressed.into(), "finding", " suppressed"),
         ];
         let counted = counted.into_iter().filter(|(number, ..)| *number > 0);

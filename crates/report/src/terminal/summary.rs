@@ -46,6 +46,7 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     stats
         .concurrency
         .iter()
+        .filter(|coverage| !coverage.is_only_for_html)
         .try_for_each(|coverage| concurrency(out, coverage, options))?;
     let (weaker, notices): (Vec<_>, Vec<_>) = report
         .notices
@@ -118,7 +119,7 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
         parts.extend((stats.schedules > 0).then(|| count(stats.schedules.into(), "schedule")));
     }
     parts.extend((stats.runs > 0).then(|| format!("{}, {:.1} s", count(stats.runs, "run"), stats.seconds)));
-    parts.extend((stats.inconclusive > 0).then(|| format!("{} stopped by a limit", stats.inconclusive)));
+    parts.extend((stats.inconclusive > 0).then(|| format!("{} did not end in time", stats.inconclusive)));
     parts.extend((stats.suppressed > 0).then(|| format!("{} suppressed", stats.suppressed)));
     let separator = if parts.is_empty() { "" } else { "; " };
     writeln!(out, "{separator}{}", parts.join(", "))?;

@@ -20,7 +20,7 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
     let Some(first) = groups.first().map(Group::main) else {
         return Ok(());
     };
-    let heading = "timing assumptions: these fail only if a thread stalls, and count only with --fail-on timing";
+    let heading = "timing assumptions: these checks fail only if a thread stalls, as on a busy machine";
     writeln!(out, "{}", paint(BOLD, heading))?;
     for group in groups {
         let main = reading::sanitised(group.main());
@@ -45,6 +45,10 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
             writeln!(out, "    {}", reading::printable(&tests))?;
         }
     }
+    writeln!(
+        out,
+        "  help: wait for the event instead of a fixed time; until then, only --fail-on timing fails the run"
+    )?;
     let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
     match options.is_stored(&first.id) {
         false => writeln!(out, "  --verbose shows them in full\n"),
