@@ -44,7 +44,7 @@ fn one_file_makes_every_proof() {
 
 #[test]
 fn only_the_ledger_stores_claims() {
-    let files = source_files_matching_regex(&["campaign/src"], r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bClaim<.*,$");
+    let files = source_files_matching_regex(&["campaign/src"], r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bTrackedBug<.*,$");
     assert_eq!(files, [format!("{HUNT_SOURCE_DIRECTORY}/ledger.rs")]);
 }
 
@@ -58,7 +58,7 @@ fn a_stage_holds_no_results() {
         .split_once("\n}")
         .unwrap()
         .0;
-    let results = Regex::new(r"\b(Log|Entries|Sign|Sighting|Example|Proof|Run|Outcome|BadEnd)\b").unwrap();
+    let results = Regex::new(r"\b(Log|RunLogEntries|Sign|ObservedSymptom|Example|Proof|Run|Outcome|BadEnd)\b").unwrap();
     assert_eq!(results.find(fields).map(|found| found.as_str()), None);
     let former = r"(struct|enum|type) (Subject|Trials|Judged|Found)\b";
     assert_eq!(
@@ -79,7 +79,7 @@ fn no_type_of_the_hunt_has_methods_in_more_than_two_files() {
             homes.entry(block.get(3).unwrap().as_str()).or_default().insert(file);
         }
     }
-    assert!(homes.contains_key("Ledger"), "{homes:?}");
+    assert!(homes.contains_key("PossibleBugLedger"), "{homes:?}");
     homes.retain(|_, files| files.len() > 2);
     assert!(homes.is_empty(), "{homes:?}");
 }
@@ -115,10 +115,10 @@ fn the_files_of_the_hunt_import_only_those_after_them() {
 #[test]
 fn other_files_name_a_search_only_once() {
     // The planner asks the first two for the cost of runs, and hands the state of the third to a later hunt.
-    let consulted = ["EdgeSearch", "Directed", "ExhaustiveSearch"];
+    let consulted = ["EdgeSearch", "DirectedSearch", "ExhaustiveSearch"];
     let (files, header) = (
         non_test_code_by_file(&["planner/src"]),
-        Regex::new(r"impl Search for (\w+)").unwrap(),
+        Regex::new(r"impl SearchStrategy for (\w+)").unwrap(),
     );
     let mut count = 0;
     for (home, code) in &files {
