@@ -365,10 +365,13 @@ mod tests {
     fn a_run_that_the_budget_has_stopped_needs_no_longer_timeout() {
         let stopped = Remaining::StoppedRuns { count: 1 };
         let mut stats = hunt(vec![stopped]);
-        assert_eq!(next_step(stopped, &stats), "raise --timeout and --budget");
+        assert_eq!(
+            advice_for_remaining_work(stopped, &stats),
+            "raise --timeout and --budget"
+        );
         stats.search.ended_by_budget = 1;
         assert_eq!(
-            next_step(stopped, &stats),
+            advice_for_remaining_work(stopped, &stats),
             "run the command again with a larger --budget"
         );
     }

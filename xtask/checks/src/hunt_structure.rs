@@ -44,7 +44,10 @@ fn one_file_makes_every_proof() {
 
 #[test]
 fn only_the_ledger_stores_claims() {
-    let files = source_files_matching_regex(&["campaign/src"], r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bTrackedBug<.*,$");
+    let files = source_files_matching_regex(
+        &["campaign/src"],
+        r"(?m)^ *(pub(\(\w+\))? )?\w+: [^&(\n]*\bTrackedBug<.*,$",
+    );
     assert_eq!(files, [format!("{HUNT_SOURCE_DIRECTORY}/ledger.rs")]);
 }
 
