@@ -15,6 +15,14 @@ pub(crate) fn synchronising_frame(stack: &[Frame]) -> Option<&Frame> {
 }
 
 impl Access {
+    /// The words for an empty list of locks. Rust's locks are inferred from atomic operations, which misses the readers of an `RwLock`.
+    pub(crate) fn words_for_no_lock(&self) -> &'static str {
+        match self.stack.iter().any(|frame| frame.file.ends_with(".rs")) {
+            true => "no known lock",
+            false => "no lock",
+        }
+    }
+
     /// Whether the access is written in the user's code, and not inside a library function that it calls.
     pub fn is_direct(&self) -> bool {
         match self.stack.first().filter(|top| !top.file.is_empty()) {

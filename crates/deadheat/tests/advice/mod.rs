@@ -366,3 +366,17 @@ fn advice_for_rust_names_all_loads_and_no_lock_that_both_threads_read() {
         "{report}"
     );
 }
+
+#[test]
+fn a_write_under_a_read_guard_is_told_to_lock_for_writing() {
+    let place = Place::new("advice-read-guards");
+    place.write("guards.rs", include_str!("read_guards.rs"));
+    let (status, output) = place.run(&["rustc", "-g", "guards.rs"]);
+    assert_eq!(status, 0, "{output}");
+    let (_, report) = place.run(&["hunt", "-q", "--budget", "10m", "--effort", "normal", "--", "./guards"]);
+    assert_has(&report, &["only for reading; hold it for writing at guards.rs:9"]);
+    assert!(
+        !report.contains("no lock") && !report.contains("hold it there too"),
+        "{report}"
+    );
+}

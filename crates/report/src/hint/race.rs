@@ -297,6 +297,9 @@ fn tested_lock_fix_hint(entry: &Finding, main: &Finding, others: &[&Finding]) ->
     let holding = entry.accesses.iter().find(|access| access.thread.number != *thread)?;
     // Under another lock it would make a new lock order, and code that the test does not run may have the opposite one.
     let keeper = lock_holder_in_same_file(holding, taken).filter(|_| lacking.locks.is_empty())?;
+    if is_rust_read_lock(taken) {
+        return Some(write_lock_hint(holding, lacking, &name));
+    }
     // Both threads may be in one helper, and only a caller of it has the lock.
     let mut callers = holding.user_frames().into_iter().zip(lacking.user_frames());
     if access_location(holding) == here {
@@ -337,6 +340,33 @@ fn tested_lock_fix_hint(entry: &Finding, main: &Finding, others: &[&Finding]) ->
     )))
 }
 
+/// Whether this stack acquires a Rust `RwLock` for reading. The detector takes its first reader for an exclusive holder, and does not see
+/// further readers, so the other access of a race may hold the lock as well.
+fn is_rust_read_lock(taken: &[Frame]) -> bool {
+    let read_methods = ["::read", "::try_read", "::lock_shared", "::try_lock_shared"];
+    let reads = |name: &str| name.contains("RwLock") && read_methods.iter().any(|method| name.ends_with(method));
+    taken.iter().any(|frame| reads(&frame.function))
+}
+
+/// The advice for a race in which `holding` has the lock `name` for reading. It is right whether or not `other` has it for reading too.
+fn write_lock_hint(holding: &Access, other: &Access, name: &str) -> FixHint {
+    let need = |access: &Access| {
+        let mode = if access.kind == AccessKind::Read {
+            "reading"
+        } else {
+            "writing"
+        };
+        format!("for {mode} at {}", access_location(access))
+    };
+    let mut needs = Vec::from_iter((holding.kind != AccessKind::Read).then(|| need(holding)));
+    needs.push(need(other));
+    needs.dedup();
+    let (there, needs) = (access_location(holding), needs.join(", and "));
+    untested_advice(format!(
+        "the access at {there} holds {name} only for reading; hold it {needs}"
+    ))
+}
+
 /// The function that holds the lock from its acquisition (the stack `taken`) until the access, if it is in the same file as the access.
 /// Otherwise callers outside that file decide how long the lock is held, as for a transaction, and a further use of the lock may block for
 /// that long.
@@ -367,8 +397,9 @@ fn lockset_mismatch_hint(locked: &Access, other: &Access) -> Option<FixHint> {
             name(another)
         ),
         None => format!(
-            "the access at {there} holds {}, and the one at {here} holds no lock",
-            name(lock)
+            "the access at {there} holds {}, and the one at {here} holds {}",
+            name(lock),
+            other.words_for_no_lock()
         ),
     }))
 }

@@ -65,7 +65,10 @@ impl<'a> ThreadActions<'a> {
             let does = format!(
                 "{}, {}",
                 words::act_in(finding, access),
-                describe_held_locks(&access.locks)
+                match &access.locks[..] {
+                    [] => format!("holding {}", access.words_for_no_lock()),
+                    locks => describe_held_locks(locks),
+                }
             );
             main.push(ThreadAction::for_thread(&access.thread, does, &access.stack));
         }

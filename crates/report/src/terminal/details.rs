@@ -102,10 +102,11 @@ impl Details<'_> {
 
     fn write_accesses(&mut self) -> Result {
         for access in &self.finding.accesses {
-            let (thread, locks) = (
-                paint(BOLD, access.thread.label()),
-                self.describe_held_locks(&access.locks),
-            );
+            let thread = paint(BOLD, access.thread.label());
+            let locks = match &access.locks[..] {
+                [] => format!("holding {}", access.words_for_no_lock()),
+                locks => self.describe_held_locks(locks),
+            };
             let function = access.user_frames().into_iter().next().map(|frame| frame.function);
             let function = names::function(function.as_ref().unwrap_or(&access.function));
             let act = words::act_in(self.finding, access);
