@@ -147,9 +147,9 @@ fn the_first_proof_is_printed_once_on_standard_error() {
     let place = place("first-proof");
     let proofs = |options: &str| {
         let (status, out, err) = run(&place, &format!("hunt --runs 2 {options} -- ./modes racy"));
-        assert!(status == 1 && !out.contains("first proof"), "{out}{err}");
+        assert!(status == 1 && !out.contains("first finding after"), "{out}{err}");
         err.lines()
-            .filter(|line| line.contains("first proof") && line.contains("data race at modes.c:6"))
+            .filter(|line| line.contains("first finding after") && line.contains("data race at modes.c:6"))
             .count()
     };
     assert_eq!(proofs("--store a"), 1);
@@ -178,7 +178,7 @@ fn an_interrupt_leaves_the_other_inputs_out_and_says_so() {
         .spawn()
         .expect("the tool starts");
     let mut errors = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-    assert!(errors.any(|line| line.is_ok_and(|line| line.contains("first proof"))));
+    assert!(errors.any(|line| line.is_ok_and(|line| line.contains("first finding after"))));
     let pid = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("a signal");
     let out = text(&child.wait_with_output().expect("the tool ends"));

@@ -104,7 +104,7 @@ fn fix_hints(finding: &Finding, others: &[&Finding]) -> Vec<FixHint> {
         .needs_stall_ms
         .filter(|_| finding.verdict == deadheat_model::Verdict::Timing)
     {
-        let remedy = "wait for the event instead of a time, or allow more time";
+        let remedy = "wait for the event instead of a fixed time";
         return vec![untested_advice(format!(
             "this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}"
         ))];

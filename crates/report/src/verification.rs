@@ -154,7 +154,7 @@ impl VerificationResult {
         let _ = match (self.answer, &self.reason) {
             (FixStatus::Unchanged, _) => writeln!(
                 text,
-                "{id}: still there: its recorded run repeats. Was the program rebuilt with the fix?"
+                "{id}: still there: its recorded run repeats. Check that this build contains the fix."
             ),
             (FixStatus::StillThere, _) => writeln!(text, "{id}: still there"),
             (FixStatus::FailsAlways, _) => writeln!(

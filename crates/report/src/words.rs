@@ -315,5 +315,5 @@ pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
         None if finding.kind == FindingKind::LostWakeup => "a run in which every thread waits".into(),
         None => title(finding).into(),
     };
-    reading::printable(&format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}"))
+    reading::printable(&format!("deadheat: first finding after {seconds:.1} s: {title}{at}{places}"))
 }

@@ -57,7 +57,7 @@ fn an_early_race_is_printed_before_its_test_ends_and_survives_an_interrupt() {
     let mut tool = place.tool(&["test", "--timeout=1h", "./endless"]);
     let mut tool = tool.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(tool.stderr.take().unwrap()).lines();
-    assert!(lines.any(|line| line.unwrap().contains("first proof")));
+    assert!(lines.any(|line| line.unwrap().contains("first finding after")));
     guide::run(&place, &format!("kill -TERM {}", tool.id()));
     let output = tool.wait_with_output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);

@@ -113,8 +113,8 @@ pub unsafe fn begin(mut setup: Setup) {
     }
     crate::memory::shared_rules::map_unwind_rule_table();
     let makes_one_run = mailbox_shared_with_tool().flags.load(Relaxed) & request::SINGLE_RUN_ONLY != 0;
-    // SAFETY: the caller's promise.
     if !unregister_rseq()
+        // SAFETY: the caller's promise.
         || !unsafe { in_place::become_worker(setup.origin, makes_one_run, run_worker_loop, &mut setup) }
     {
         reply_and_await_request(answer::PROCESS_REUSE_UNSUPPORTED | answer::WORKER_WILL_EXIT, 0);

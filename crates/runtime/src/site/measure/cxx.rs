@@ -44,10 +44,10 @@ pub(super) unsafe fn report_streambuf_access(buffer: u64, offset: u64, found: Ac
             .then(|| unsafe { read_volatile_unaligned::<u64>(address.wrapping_add(offset)) })
     };
     let name = link(buffer, 0).and_then(|table| link(link(table, WORD_BYTES.wrapping_neg())?, WORD_BYTES));
-    // SAFETY: the name is compared only up to its terminator.
     let is_named = |name: u64, start: &[u8]| {
         (name..)
             .zip(start)
+            // SAFETY: the name is compared only up to its terminator.
             .all(|(at, byte)| unsafe { read_volatile_unaligned::<u8>(at) } == *byte)
     };
     if name.is_some_and(|name| STANDARD_STREAMBUF_PREFIXES.iter().any(|start| is_named(name, start))) {
