@@ -27,11 +27,11 @@ fn an_assumption_is_listed_briefly_and_fails_only_on_request() {
         "{text}"
     );
     assert!(text.contains("no bug found, 1 timing assumption;"), "{text}");
-    assert!(!text.contains("help:") && !text.contains("unproven"), "{text}");
+    assert!(!text.contains("trace,") && !text.contains("unproven"), "{text}");
 
     for (verdict, wanted) in [("suspected", 1), ("timing", 1), ("real", 0), ("harmful", 0)] {
         let (status, text) = hunt(&place, &["--fail-on", verdict]);
-        assert_eq!((status, text.contains("help:")), (wanted, wanted == 1), "{text}");
+        assert_eq!((status, text.contains("trace,")), (wanted, wanted == 1), "{text}");
     }
     let (status, text) = place.run(&["replay", "F1"]);
     assert!(status == 0 && text.contains("Assertion"), "{text}");

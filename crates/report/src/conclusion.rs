@@ -53,10 +53,15 @@ impl Conclusion {
             return None;
         }
         let overall = overall_result(report, options);
+        let has_checked_no_test = !report.tests.is_empty() && report.tests.iter().all(TestResult::could_not_be_checked);
         let text = match overall {
             OverallResult::Failed => failure_summary(report, options),
             _ if stats.runs == 0 && stats.remaining.contains(&Remaining::Error) && report.findings.is_empty() => {
                 "deadheat tested nothing. To go on, correct the error.".into()
+            }
+            _ if stats.runs == 0 && !stats.remaining.is_empty() && has_checked_no_test => {
+                let advice = verdict::advice_for_remaining_work(stats.remaining[0], stats);
+                format!("deadheat tested nothing. To go on, {advice}.")
             }
             _ => {
                 // The statistics count only the schedules of searches, and a test without threads has none.
@@ -192,6 +197,12 @@ fn detail_lines(stats: &Stats, verbose: bool) -> Vec<String> {
         let left = match *reason {
             // Only a suite has this reason without having inputs.
             Remaining::InputsNotHunted { count: tests } if stats.inputs.is_none() => count(tests.into(), "test"),
+            Remaining::StoppedRuns { count: runs } if stats.search.ended_by_budget > 0 => {
+                format!(
+                    "{} that had not ended when the budget ran out",
+                    count(runs.into(), "run")
+                )
+            }
             reason => verdict::left(&[reason]),
         };
         lines.push(format!(

@@ -84,7 +84,7 @@ impl Trouble {
                 )
             }
             Trouble::TestsNotExamined(tests) => format!(
-                "{} did not get a first run, because of an error or because the time ran out",
+                "{} did not get a first run; the time ran out, unless the line of a test names an error",
                 count(*tests as u64, "test")
             ),
             trouble => trouble.to_string(),
