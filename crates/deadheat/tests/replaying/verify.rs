@@ -51,7 +51,7 @@ fn a_race_is_fixed_only_by_a_common_lock() {
     let place = Place::new("verify-race");
     build(&place, "total = 1;", "total = 2;", "");
     hunt(&place, "data race");
-    assert!(expect(&place, 1, "verify F1").contains("Was the program rebuilt"));
+    assert!(expect(&place, 1, "verify F1").contains("Check that this build contains the fix"));
     build(
         &place,
         "LOCK(a); total = 1; UNLOCK(a);",
