@@ -173,7 +173,7 @@ impl DporExplorer {
     }
 
     /// At most `count` jobs for targeted runs, each of which lets an access see a value that another thread writes and soon overwrites.
-    /// They find bugs early where the search cannot finish.
+    /// Such runs find bugs early where the search cannot finish.
     pub fn targeted_jobs(&self, count: usize) -> Vec<DporJob> {
         let aims = self.aims[self.aimed_runs..].iter().take(count);
         aims.map(|(_, aim)| self.targeted_job(*aim)).collect()

@@ -13,7 +13,7 @@ pub struct SlicedScanFiles {
     pub core: Vec<PathBuf>,
     /// The files that are divided among the slices of a split scan, that is, all but the common core files, sorted.
     pub others: Vec<PathBuf>,
-    /// Those of the scan's files that are source files in a compile database.
+    /// The scanned files that a compile database lists as source files.
     sources: HashSet<PathBuf>,
 }
 
